@@ -76,7 +76,7 @@ export class Restart extends TroopCommand {
     if (files.length === 0) return false
     const { errors, secrets } = await readGateway(files, loaded, apply_env)
     const refused = errors
-      .map((error) => secrets.maskFault(error.toJSON()))
+      .map((error) => secrets.maskError(error.toJSON()))
       .filter(({ code }) => !(apply_skip_unknown && code === 'not-supported'))
     if (refused.length === 0) return false
     process.exitCode = 1

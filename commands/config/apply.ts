@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core'
-import { contentsOf, nameAll, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
+import { contentsOf, describeFiles, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
 import { splitList } from '../../src/base/list.ts'
 import { ApplyingCommand, applyFlags } from '../../src/cli/config/applying-command.ts'
 import { watchFlags } from '../../src/cli/config/change-watch.ts'
@@ -60,6 +60,6 @@ export class ConfigApply extends ApplyingCommand {
       tags: splitList(flags.tags ?? ''),
       skip_unknown: flags['skip-unknown'],
     }
-    await this.apply(await this.findAdmin(flags), request, nameAll(files), flags)
+    await this.apply(await this.findAdmin(flags), request, describeFiles(files), flags)
   }
 }

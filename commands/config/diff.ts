@@ -1,6 +1,6 @@
 import { Args, Errors, Flags } from '@oclif/core'
 import { FileMissing } from '../../src/admin/declarative/errors.ts'
-import { contentsOf, nameAll, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
+import { contentsOf, describeFiles, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { splitList } from '../../src/base/list.ts'
 import { type AdminAccess, askAdmin, failureOf, withQuery } from '../../src/cli/admin-client.ts'
@@ -91,7 +91,7 @@ export class ConfigDiff extends TroopCommand {
     if (difference.errors.length > 0) process.exitCode = 1
     else if (flags['exit-code'] && difference.changes.length > 0) process.exitCode = differsExitCode
     if (flags.json) this.printJson(difference)
-    else this.#print(difference, files ? nameAll(files) : `change ${difference.to}`)
+    else this.#print(difference, files ? describeFiles(files) : `change ${difference.to}`)
   }
 
   #print(difference: Difference, second: string): void {

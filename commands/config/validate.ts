@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core'
 import type { GatewayFiles } from '../../src/admin/declarative/declarative.ts'
 import type { FileFault } from '../../src/admin/declarative/errors.ts'
-import { nameAll, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
+import { describeFiles, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
 import { printErrors, printFaults } from '../../src/cli/config/error-list.ts'
 import { filesArgument } from '../../src/cli/config/input-files.ts'
 import { readGateway } from '../../src/cli/config/read-gateway.ts'
@@ -35,7 +35,7 @@ export class ConfigValidate extends TroopCommand {
     this.warnOfUnreadFile(loaded.path)
     const read = await readGateway(files, loaded, flags.env)
     const toReport = (fault: FileFault) =>
-      flags['show-secrets'] ? fault.toJSON() : read.secrets.maskFault(fault.toJSON())
+      flags['show-secrets'] ? fault.toJSON() : read.secrets.maskError(fault.toJSON())
     const [errors, warnings] = [read.errors.map(toReport), read.warnings.map(toReport)]
     const counts = countKinds(read)
     if (errors.length > 0) process.exitCode = 1
@@ -43,7 +43,7 @@ export class ConfigValidate extends TroopCommand {
       this.printJson({ valid: errors.length === 0, entities: Object.fromEntries(counts), warnings, errors })
       return
     }
-    const subject = nameAll(files)
+    const subject = describeFiles(files)
     if (errors.length > 0) return printErrors(this.printer, errors, subject)
     printFaults(this.printer, warnings)
     const total = counts.map(([kind, count]) => `${count} ${nameOf(kind, count)}`).join(', ') || 'no entities'

@@ -5,7 +5,7 @@ import { RowsChanged } from '../../datastore/rows/errors.ts'
 import type { RowReader, StoreTransaction } from '../../datastore/rows/store.ts'
 import type { Table } from '../../model/tables/define.ts'
 
-/** The author of the changes that such files make. */
+/** The author recorded in the change log for changes made by files that a node applies. */
 export const fileActor = 'start --apply'
 
 export interface AppliedFile {

@@ -10,9 +10,9 @@ import type { Entity } from '../../model/schema.ts'
 import { configuredKinds, tableOf } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
 import type { Moment } from '../../reports/configuration-change.ts'
-import type { ConcernedRows } from './planning/concerned-rows.ts'
 import { maskStored } from './planning/masked-files.ts'
 import type { StoredRows } from './planning/matching.ts'
+import type { RelevantRows } from './planning/relevant-rows.ts'
 import type { Snapshot } from './planning/undo-plan.ts'
 
 export interface ReaderOptions {
@@ -23,22 +23,31 @@ export interface ReaderOptions {
   readonly rowsMax?: number | undefined
 }
 
-/** Reads from the log how the rows at an earlier moment differ from those at the position `now`. */
-export type Rewind = (moment: Moment, now: Position) => Promise<Past>
+/**
+ * Uses the change log to find how the rows at an earlier moment (a change number or a time) differ from those
+ * at the log position `now`.
+ */
+export type Rewind = (moment: Moment, now: Position) => Promise<PastState>
 
-/** The methods throw {PastUnknown} for a row that is not as the log says. */
-export interface Past {
+/**
+ * The state at an earlier log position, as a difference from the current rows. The methods throw
+ * {PastUnknown} if a row does not match the change log.
+ */
+export interface PastState {
   readonly position: Position
-  /** The rows that have changed since, as they were. */
-  readonly formerRows: StoredRows
-  /** Call it once for each present row. */
+  /** The previous versions of the rows that have changed since then. */
+  readonly previousRows: StoredRows
+  /** Call this exactly once for each current row. */
   isUnchanged(kind: string, row: Row): boolean
-  /** Throws if the snapshot lacks a row that the event log says exists. It skips `exceptKinds`. */
-  requireSeen(exceptKinds: readonly string[]): void
+  /**
+   * Throws if a row that exists according to the change log was not passed to `isUnchanged`. Skips
+   * `exceptKinds`.
+   */
+  assertAllRowsSeen(exceptKinds: readonly string[]): void
 }
 
-/** Takes some rows of one kind. */
-export type TakeKind = (kind: string, rows: readonly Row[]) => Promise<void> | void
+/** Receives a batch of rows of one entity type. */
+export type RowBatchHandler = (kind: string, rows: readonly Row[]) => Promise<void> | void
 
 export class TooManyRows extends Error {}
 
@@ -49,29 +58,38 @@ export class ConfigurationReader {
     this.#options = options
   }
 
-  /** @param addConcerns  gets the rows of each read, and no rows before the first */
+  /**
+   * Reads a snapshot of the rows that a plan needs, and reads again while `extendSelection` widens the
+   * selection.
+   * @param relevantRows  the selection of rows that the plan needs
+   * @param extendSelection  extends that selection; called with no rows before the first read, and with the
+   *   rows after each read
+   */
   async read(
-    concerned: ConcernedRows,
-    addConcerns: (stored: StoredRows) => void,
+    relevantRows: RelevantRows,
+    extendSelection: (stored: StoredRows) => void,
     { isMasked = false, at }: { readonly isMasked?: boolean; readonly at?: Moment | undefined } = {},
   ): Promise<Snapshot> {
     const { entities } = this.#options.model
-    const isPartial = concerned.partialKinds.length > 0
-    if (isPartial) addConcerns(new Map())
+    const isPartial = relevantRows.partialKinds.length > 0
+    if (isPartial) extendSelection(new Map())
     for (;;) {
       const rows = new Map(configuredKinds(entities).map((kind): [string, Row[]] => [kind, []]))
-      const now = await this.scan((kind, some) => void rows.get(kind)?.push(...some), concerned.selection)
-      const present = { stored: rows, position: now }
-      concerned.onRead(rows)
-      const snapshot = at === undefined ? present : await this.#rewind(present, at, concerned)
+      const now = await this.scan(
+        (kind, batch) => void rows.get(kind)?.push(...batch),
+        relevantRows.selection,
+      )
+      const current = { stored: rows, position: now }
+      relevantRows.onRead(rows)
+      const snapshot = at === undefined ? current : await this.#rewind(current, at, relevantRows)
       const stored = isMasked ? maskStored(entities, snapshot.stored) : snapshot.stored
-      if (isPartial) addConcerns(stored)
-      if (!concerned.isOutdated) return { stored, position: snapshot.position }
+      if (isPartial) extendSelection(stored)
+      if (!relevantRows.isStale) return { stored, position: snapshot.position }
     }
   }
 
-  /** Passes on the rows of one snapshot, and returns its position. */
-  async scan(take: TakeKind, selection?: OwnerSelection): Promise<Position> {
+  /** Passes the rows of one consistent snapshot to `onRows`, and returns the snapshot's log position. */
+  async scan(onRows: RowBatchHandler, selection?: OwnerSelection): Promise<Position> {
     const { store, model, rowsMax = Number.POSITIVE_INFINITY } = this.#options
     const kinds = configuredKinds(model.entities)
     const tables = kinds.map(
@@ -81,40 +99,40 @@ export class ConfigurationReader {
     const takeRows = (table: Table, rows: readonly Row[]) => {
       count += rows.length
       if (count > rowsMax) throw new TooManyRows()
-      return take(kinds[tables.findIndex(({ name }) => name === table.name)] as string, rows)
+      return onRows(kinds[tables.findIndex(({ name }) => name === table.name)] as string, rows)
     }
     return (await store.scan(tables, takeRows, selection)).stamp.position
   }
 
   /**
    * Like `scan`, for an earlier moment.
-   * @param dir  for a temporary file, in which the rows wait until the log has been read
+   * @param dir  the directory for a temporary file that holds the rows until the log has been read
    */
-  async scanPast(take: TakeKind, at: Moment, dir: string): Promise<void> {
-    await using present = new Spool(dir)
-    const now = await this.scan((...batch) => present.add(JSON.stringify(batch)))
+  async scanPast(onRows: RowBatchHandler, at: Moment, dir: string): Promise<void> {
+    await using current = new Spool(dir)
+    const now = await this.scan((...batch) => current.add(JSON.stringify(batch)))
     const past = await this.#readPast(at, now)
-    for await (const batch of present.read()) {
+    for await (const batch of current.read()) {
       const [kind, rows] = JSON.parse(batch) as [string, Row[]]
       const unchanged = rows.filter((row) => past.isUnchanged(kind, row))
-      await take(kind, unchanged)
+      await onRows(kind, unchanged)
     }
-    past.requireSeen([])
-    for (const [kind, rows] of past.formerRows) await take(kind, rows)
+    past.assertAllRowsSeen([])
+    for (const [kind, rows] of past.previousRows) await onRows(kind, rows)
   }
 
-  async #rewind(present: Snapshot, at: Moment, concerned: ConcernedRows): Promise<Snapshot> {
-    const past = await this.#readPast(at, present.position)
-    const stored = [...present.stored].map(([kind, rows]) => {
+  async #rewind(current: Snapshot, at: Moment, relevantRows: RelevantRows): Promise<Snapshot> {
+    const past = await this.#readPast(at, current.position)
+    const stored = [...current.stored].map(([kind, rows]) => {
       const unchanged = rows.filter((row) => past.isUnchanged(kind, row))
-      return [kind, [...unchanged, ...(past.formerRows.get(kind) ?? [])]] as const
+      return [kind, [...unchanged, ...(past.previousRows.get(kind) ?? [])]] as const
     })
-    past.requireSeen(concerned.partialKinds)
-    concerned.addOwnersOf(past.formerRows)
+    past.assertAllRowsSeen(relevantRows.partialKinds)
+    relevantRows.addOwnersOf(past.previousRows)
     return { stored: new Map(stored), position: past.position }
   }
 
-  #readPast(at: Moment, now: Position): Promise<Past> {
+  #readPast(at: Moment, now: Position): Promise<PastState> {
     const { rewind } = this.#options
     if (!rewind)
       throw new TroopError('past-unknown', 'this gateway does not keep a change log', { expose: true })

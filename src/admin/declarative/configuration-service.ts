@@ -15,8 +15,8 @@ import {
   type Applied,
   type ConfigurationOptions,
   type ConvertedFile,
-  type CopiedFile,
   type ExportedFile,
+  type ExportedLocalCopy,
   type ExportRequest,
   GatewayConfiguration,
 } from './configuration.ts'
@@ -27,7 +27,10 @@ import type { WriteText } from './export/export.ts'
 export interface ConfigurationResult {
   readonly report: Omit<ConfigurationReport, 'changes'>
   readonly changes: Uint8Array
-  /** Only from `load`: more members for the report, as JSON in which a comma precedes each member. */
+  /**
+   * Set only by `load`: extra properties for the report, as a JSON fragment in which each property is
+   * preceded by a comma.
+   */
   readonly entities?: Uint8Array
   readonly shadow?: Applied['shadow']
   /** Undefined if nothing was written. */
@@ -47,7 +50,7 @@ export interface ConfigurationService {
   undo(request: UndoRequest & UndoRange, actor?: Actor): Promise<ConfigurationResult>
   /** See `GatewayConfiguration.export`. */
   export(request: ExportRequest, write: WriteText): Promise<ExportedFile>
-  exportCopy(request: ExportRequest, write: WriteText): Promise<CopiedFile>
+  exportCopy(request: ExportRequest, write: WriteText): Promise<ExportedLocalCopy>
   exportApis(): Promise<ConvertedFile>
   /**
    * Arranges the errors of a file in the structure of that file, as Kong reports them (kong/db/errors.lua).
@@ -55,46 +58,46 @@ export interface ConfigurationService {
   errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): Promise<JsonObject>
 }
 
-export type Ask<T> = (service: ConfigurationService) => Promise<T>
+export type ServiceCall<T> = (service: ConfigurationService) => Promise<T>
 
 /**
  * Runs one request in a child process, which exits afterwards.
- * @param isForReader  true if the token can only read; such a request must not delay other requests
+ * @param isReadOnlyToken  true if the token can only read; such a request must not delay other requests
  */
-export type RunApart = <T>(ask: Ask<T>, isForReader?: boolean) => Promise<T>
+export type RunInChildProcess = <T>(call: ServiceCall<T>, isReadOnlyToken?: boolean) => Promise<T>
 
 /**
  * A request above either limit would block the main thread for more than 50 ms. Below both limits, starting a
  * process takes longer than the request itself.
  */
-const charactersMax = 40_000
-const rowsMax = 2000
+const maxInlineCharacters = 40_000
+const maxInlineRows = 2000
 
 export interface ServiceOptions extends ConfigurationOptions {
-  /** Without this function, every request runs in the calling thread. */
-  readonly runApart?: RunApart | undefined
+  /** Runs a request in a child process. Without it, every request runs in the calling thread. */
+  readonly runApart?: RunInChildProcess | undefined
 }
 
 export interface Runner {
   /**
    * Runs a request in this thread, or in a child process if its files or the rows that it reads are large.
-   * @param characters  the size of the request's files, from `charactersOf`
+   * @param characters  the size of the request's files, from `maxExpandedSize`
    */
-  readonly run: <T>(characters: number, ask: Ask<T>, isForReader?: boolean) => Promise<T>
+  readonly run: <T>(characters: number, call: ServiceCall<T>, isReadOnlyToken?: boolean) => Promise<T>
   /** Runs a request whose cost is not known in advance. */
-  readonly runInChild: RunApart
+  readonly runInChild: RunInChildProcess
 }
 
 export function createRunner(options: ServiceOptions): Runner {
   const { runApart } = options
-  const service = serviceOf(new GatewayConfiguration({ ...options, rowsMax: runApart && rowsMax }))
-  const runInChild: RunApart = async (ask, isForReader = false) =>
-    runApart ? runApart(ask, isForReader) : ask(service)
-  const run: Runner['run'] = async (characters, ask, isForReader) => {
-    if (characters > charactersMax) return runInChild(ask, isForReader)
+  const service = serviceOf(new GatewayConfiguration({ ...options, rowsMax: runApart && maxInlineRows }))
+  const runInChild: RunInChildProcess = async (call, isReadOnlyToken = false) =>
+    runApart ? runApart(call, isReadOnlyToken) : call(service)
+  const run: Runner['run'] = async (characters, call, isReadOnlyToken) => {
+    if (characters > maxInlineCharacters) return runInChild(call, isReadOnlyToken)
     // A request reads all its rows before it writes anything, so it can start over.
-    return ask(service).catch((error) => {
-      if (error instanceof TooManyRows) return runInChild(ask, isForReader)
+    return call(service).catch((error) => {
+      if (error instanceof TooManyRows) return runInChild(call, isReadOnlyToken)
       throw error
     })
   }
@@ -105,7 +108,7 @@ export function createRunner(options: ServiceOptions): Runner {
  * Returns an upper bound for the size of files with their YAML aliases expanded. Each alias can double the
  * text.
  */
-export function charactersOf(files: ConfigurationRequest['files']): number {
+export function maxExpandedSize(files: ConfigurationRequest['files']): number {
   const aliasesIn = (text: string) =>
     text.includes('&') ? (text.match(/[\s[{,:]\*[^\s,\]}]/g)?.length ?? 0) : 0
   return files.reduce((sum, { text }) => sum + text.length * 2 ** aliasesIn(text), 0)
@@ -125,12 +128,12 @@ export function serviceOf(configuration: GatewayConfiguration): ConfigurationSer
   }
 }
 
-function resultOf({ report: whole, written, entities, shadow }: Applied): ConfigurationResult {
-  const { changes, ...report } = whole
+function resultOf({ report: fullReport, written, entities, shadow }: Applied): ConfigurationResult {
+  const { changes, ...report } = fullReport
   const result = { report, changes: Buffer.from(JSON.stringify(changes)), written, shadow }
   if (!entities) return result
-  // An entity of a custom plugin may have the name of a member of the report.
-  const kinds = Object.keys(entities).filter((kind) => !Object.hasOwn(whole, kind))
+  // Skip entity types of custom plugins whose name collides with a property of the report.
+  const kinds = Object.keys(entities).filter((kind) => !Object.hasOwn(fullReport, kind))
   const members = kinds.map((kind) => `,${JSON.stringify(kind)}:${JSON.stringify(entities[kind])}`)
   return { ...result, entities: Buffer.from(members.join('')) }
 }

@@ -31,16 +31,15 @@ import {
 } from '../../reports/undo.ts'
 import { type FilesToApply, replaceAppliedFile } from './applied-file.ts'
 import { EntryWarnings } from './checks/entry-warnings.ts'
-import { ConfigurationReader, type ReaderOptions, type TakeKind } from './configuration-reader.ts'
+import { ConfigurationReader, type ReaderOptions, type RowBatchHandler } from './configuration-reader.ts'
 import { type GatewayFiles, readGateway } from './declarative.ts'
 import { labelOf } from './entry.ts'
 import { type FileFault, FileInvalid, NotInFile, NotSupported, RowsLeftOut } from './errors.ts'
 import { type ExportOptions, exportGateway, type WriteText } from './export/export.ts'
 import { describeOpenings } from './guards/route-openings.ts'
 import { type Masking, reportChange } from './planning/change-report.ts'
-import { ConcernedRows } from './planning/concerned-rows.ts'
 import { declaredEntities } from './planning/declared-entities.ts'
-import { addFileConcerns } from './planning/file-concerns.ts'
+import { selectRowsForFiles } from './planning/file-relevant-rows.ts'
 import { describeIssuedLosses } from './planning/issued-losses.ts'
 import { describeLoosenedBudgets } from './planning/loosened-budgets.ts'
 import { describeLostExpiries } from './planning/lost-expiries.ts'
@@ -49,6 +48,7 @@ import type { StoredRows } from './planning/matching.ts'
 import { describeOmissions } from './planning/omissions.ts'
 import { describeOutsideRoutes } from './planning/outside-routes.ts'
 import { type Change, type Conflict, type Plan, planChanges, type Scope, writesOf } from './planning/plan.ts'
+import { RelevantRows } from './planning/relevant-rows.ts'
 import { RowLabels } from './planning/row-labels.ts'
 import { hashSecrets } from './planning/secrets.ts'
 import { type ShadowPlan, shadowPlanOf } from './planning/shadow-plan.ts'
@@ -57,7 +57,7 @@ import type { UndoPlan } from './planning/undo-plan.ts'
 import { insertOtherRows, type OtherRows } from './reading/other-rows.ts'
 import { importLimits } from './reading/values.ts'
 import { UntaggedChildren } from './untagged-children.ts'
-import { placeOf } from './yaml/source-locations.ts'
+import { locationOf } from './yaml/source-locations.ts'
 
 export interface ConfigurationOptions extends ModelContext, ReaderOptions {
   readonly random: Random
@@ -66,9 +66,12 @@ export interface ConfigurationOptions extends ModelContext, ReaderOptions {
   readonly undoPlanner?: UndoPlanning | undefined
   /** For `import`: the logged tables of both models and of plugins, with referenced tables first. */
   readonly tables?: readonly Table[]
-  /** For `exportCopy`: passes on the rows of the node's local copy, and returns its position. */
-  readonly scanCopy?: (take: TakeKind) => Promise<Position>
-  /** For the temporary files of large exports. Default: the system's directory. */
+  /**
+   * For `exportCopy`: scans the node's local copy (its on-disk replica of the configuration), and returns the
+   * copy's log position.
+   */
+  readonly scanCopy?: (onRows: RowBatchHandler) => Promise<Position>
+  /** The directory for the temporary files of large exports. Default: the system's temporary directory. */
   readonly spoolDir?: string
   /** Awaited before each transaction that writes. */
   readonly beforeWrite?: () => Promise<void>
@@ -93,18 +96,18 @@ interface ConvertedRows {
 }
 
 /** The timeout of each SQL statement. Committing 20,000 rows takes about 2.5 s of CPU time. */
-const statementLimitMs = 20_000
+const statementTimeoutMs = 20_000
 
 /** An import may take far longer: it can have any number of rows, and no other writer is waiting. */
-const importLimitMs = 30 * 60_000
+const importTimeoutMs = 30 * 60_000
 
 export interface Applied<Report = ConfigurationReport> {
   readonly report: Report
   /** Undefined if nothing was written. */
   readonly written?: WriteResult
-  /** Only from `load`: the entities of the files, by kind and id. */
+  /** Set only by `load`: the entities of the files, by kind and id. */
   readonly entities?: JsonObject
-  /** Only from `planShadow`, unless the plan is refused. */
+  /** Set only by `planShadow`, unless the plan is rejected. */
   readonly shadow?: ShadowPlan
 }
 
@@ -121,7 +124,7 @@ export interface ExportedFile {
   readonly warnings: readonly ReportedError[]
 }
 
-export interface CopiedFile extends ExportedFile {
+export interface ExportedLocalCopy extends ExportedFile {
   /** The position of the local copy that was exported. */
   readonly position: Position
 }
@@ -132,7 +135,7 @@ interface PlanScope extends Pick<Scope, 'created'> {
   readonly isImport?: boolean
 }
 
-interface MadePlan extends Plan, Pick<ConfigurationReport, 'routes'> {
+interface FilePlan extends Plan, Pick<ConfigurationReport, 'routes'> {
   readonly position: Position
   readonly warnings: ReportedError[]
   readonly otherRows: OtherRows
@@ -141,16 +144,16 @@ interface MadePlan extends Plan, Pick<ConfigurationReport, 'routes'> {
 }
 
 type ReportedPlan = Pick<
-  MadePlan,
+  FilePlan,
   'changes' | 'kept' | 'nameOf' | 'position' | 'warnings' | 'routes' | 'masking'
 >
 
-interface Authorship extends Pick<ConfigurationRequest, 'message' | 'planned_at'> {
+interface CommitOptions extends Pick<ConfigurationRequest, 'message' | 'planned_at'> {
   readonly actor: Actor
   readonly isImport?: boolean
 }
 
-type Work = (rows: StoreTransaction, writeAll: () => Promise<void>) => Promise<void>
+type TransactionBody = (rows: StoreTransaction, writeAll: () => Promise<void>) => Promise<void>
 
 export class GatewayConfiguration {
   /** The names of the entities that a file can declare. */
@@ -164,24 +167,26 @@ export class GatewayConfiguration {
     this.#reader = new ConfigurationReader(options)
   }
 
-  /** @param write  the text is complete only if the export resolves */
+  /**
+   * @param write  receives the file in pieces; the output is complete only if the returned promise resolves
+   */
   async export({ at, ...request }: ExportRequest, write: WriteText): Promise<ExportedFile> {
     const options = this.#exportOptions(request)
     const { entities, tags, dir } = options
-    // An export concerns the rows that a file with its tags would manage.
-    const { selection } = new ConcernedRows(entities, { prune: true, tags })
-    const scan = (take: TakeKind) =>
-      at === undefined ? this.#reader.scan(take, selection) : this.#reader.scanPast(take, at, dir)
+    // An export covers the rows that a file with its tags would manage.
+    const { selection } = new RelevantRows(entities, { prune: true, tags })
+    const scan = (onRows: RowBatchHandler) =>
+      at === undefined ? this.#reader.scan(onRows, selection) : this.#reader.scanPast(onRows, at, dir)
     return { warnings: await exportGateway(options, scan, write) }
   }
 
   /** Like `export`, but reads the node's local copy instead of the datastore. */
-  async exportCopy(request: ExportRequest, write: WriteText): Promise<CopiedFile> {
+  async exportCopy(request: ExportRequest, write: WriteText): Promise<ExportedLocalCopy> {
     const { scanCopy } = this.#options
     assert(scanCopy, 'this process has no local copy')
     let position = 0
-    const scan = async (take: TakeKind) => {
-      position = await scanCopy(take)
+    const scan = async (onRows: RowBatchHandler) => {
+      position = await scanCopy(onRows)
     }
     const warnings = await exportGateway(this.#exportOptions(request), scan, write)
     return { warnings, position }
@@ -191,8 +196,8 @@ export class GatewayConfiguration {
     const { rows: stored = [], notes = [] } = (await this.#options.apis?.convert()) ?? {}
     // Consumers keep their ids: password hashes can depend on them, and services identify callers by them.
     const options = { ...this.#exportOptions({ tags: [], format: 'kong' }), keepsConsumers: true }
-    const scan = async (take: TakeKind) => {
-      for (const [kind, rows] of stored) await take(kind, rows)
+    const scan = async (onRows: RowBatchHandler) => {
+      for (const [kind, rows] of stored) await onRows(kind, rows)
     }
     const parts: string[] = []
     await exportGateway(options, scan, (part) => void parts.push(part))
@@ -205,29 +210,32 @@ export class GatewayConfiguration {
   }
 
   async plan(request: ConfigurationRequest, isMasked = false): Promise<ConfigurationReport> {
-    const made = await this.#plan(request, { isMasked, at: request.at })
-    if (Array.isArray(made)) return refusal(made)
-    return request.at === undefined ? this.#preview(made) : this.#report(made)
+    const planResult = await this.#plan(request, { isMasked, at: request.at })
+    if (Array.isArray(planResult)) return rejectionReport(planResult)
+    return request.at === undefined ? this.#preview(planResult) : this.#report(planResult)
   }
 
-  /** Like `plan`, but also returns the input of a shadow run. */
+  /**
+   * Like `plan`, but also returns the input for a shadow run, which tests the plan against live requests
+   * before it is applied.
+   */
   async planShadow(request: ConfigurationRequest): Promise<Applied> {
-    const made = await this.#plan(request, {})
-    if (Array.isArray(made)) return { report: refusal(made) }
-    const shadow = shadowPlanOf(made, made.stored, this.#options.model)
-    return { report: await this.#preview(made), shadow }
+    const planResult = await this.#plan(request, {})
+    if (Array.isArray(planResult)) return { report: rejectionReport(planResult) }
+    const shadow = shadowPlanOf(planResult, planResult.stored, this.#options.model)
+    return { report: await this.#preview(planResult), shadow }
   }
 
   /** @param files  only for `start --apply`, which keeps a record of what it created */
   async apply(request: ConfigurationRequest, actor: Actor, files?: FilesToApply): Promise<Applied> {
-    const made = await this.#plan(request, { created: files?.before.created })
-    if (Array.isArray(made)) return { report: refusal(made) }
+    const planResult = await this.#plan(request, { created: files?.before.created })
+    if (Array.isArray(planResult)) return { report: rejectionReport(planResult) }
     const { apis } = this.#options
-    const writes = writesOf(made)
+    const writes = writesOf(planResult)
     let tokens = 0
-    const applied = await this.#commit(made, writes, { ...request, actor }, async (rows, writeAll) => {
+    const applied = await this.#commit(planResult, writes, { ...request, actor }, async (rows, writeAll) => {
       if (files && (writes.length > 0 || files.before.digest !== files.digest))
-        await replaceAppliedFile(rows, files, made.created)
+        await replaceAppliedFile(rows, files, planResult.created)
       await writeAll()
       if (request.api_tokens && apis) tokens = await apis.copyTokens(rows)
     })
@@ -238,11 +246,11 @@ export class GatewayConfiguration {
 
   /** Like `apply`, but also returns the stored entities of the files. */
   async load(request: ConfigurationRequest, actor: Actor): Promise<Applied> {
-    const made = await this.#plan(request, {})
-    if (Array.isArray(made)) return { report: refusal(made) }
+    const planResult = await this.#plan(request, {})
+    if (Array.isArray(planResult)) return { report: rejectionReport(planResult) }
     const { model, clock } = this.#options
-    const entities = declaredEntities(made, model, clock.now())
-    return { ...(await this.#commit(made, writesOf(made), { ...request, actor })), entities }
+    const entities = declaredEntities(planResult, model, clock.now())
+    return { ...(await this.#commit(planResult, writesOf(planResult), { ...request, actor })), entities }
   }
 
   /**
@@ -253,17 +261,24 @@ export class GatewayConfiguration {
   async import(request: ConfigurationRequest, actor: Actor, isForced = false): Promise<Applied> {
     const { store, tables = [] } = this.#options
     const stored = isForced ? 0 : await store.count(...tables)
-    if (stored > 0) return { report: refusal([notEmpty(stored)]) }
-    const made = await this.#plan(request, { isImport: true })
-    if (Array.isArray(made)) return { report: refusal(made) }
-    const unknown = [...made.otherRows.keys()].filter((name) => !tables.some((table) => table.name === name))
-    if (unknown.length > 0) return { report: refusal([unknownTables(unknown)]) }
+    if (stored > 0) return { report: rejectionReport([notEmptyError(stored)]) }
+    const planResult = await this.#plan(request, { isImport: true })
+    if (Array.isArray(planResult)) return { report: rejectionReport(planResult) }
+    const unknownNames = [...planResult.otherRows.keys()].filter(
+      (name) => !tables.some((table) => table.name === name),
+    )
+    if (unknownNames.length > 0) return { report: rejectionReport([unknownTablesError(unknownNames)]) }
     let inserted = 0
-    const authorship = { ...request, actor, isImport: true }
-    const applied = await this.#commit(made, writesOf(made), authorship, async (rows, writeAll) => {
-      await writeAll()
-      inserted = await insertOtherRows(rows, tables, made.otherRows)
-    })
+    const commitOptions = { ...request, actor, isImport: true }
+    const applied = await this.#commit(
+      planResult,
+      writesOf(planResult),
+      commitOptions,
+      async (rows, writeAll) => {
+        await writeAll()
+        inserted = await insertOtherRows(rows, tables, planResult.otherRows)
+      },
+    )
     const { report, written } = applied
     return written && inserted > 0
       ? { written, report: { ...report, outcome: 'saved', create: report.create + inserted } }
@@ -275,24 +290,24 @@ export class GatewayConfiguration {
     const { undoPlanner } = this.#options
     assert(undoPlanner, 'undo requires the change log')
     const plan = await undoPlanner.plan(request, this.#reader)
-    if (Array.isArray(plan)) return { report: undoRefusal(plan) }
+    if (Array.isArray(plan)) return { report: undoRejectionReport(plan) }
     const { undoes, openings } = plan
-    const warnings = [...plan.warnings, ...(await this.#findUnmet(plan.changes))]
-    const made = { ...plan, warnings, masking: { showsCustomTexts: request.show_secrets === true } }
-    if (actor === undefined) return { report: { ...(await this.#preview(made)), undoes, openings } }
+    const warnings = [...plan.warnings, ...(await this.#findUnmetRequirements(plan.changes))]
+    const planResult = { ...plan, warnings, masking: { showsCustomStrings: request.show_secrets === true } }
+    if (actor === undefined) return { report: { ...(await this.#preview(planResult)), undoes, openings } }
     if (openings.length > 0 && !request.allow_opening)
-      return { report: { ...refusal([notAllowed(openings)]), undoes, openings } }
+      return { report: { ...rejectionReport([opensAccessError(openings)]), undoes, openings } }
     const message = request.message ?? `undo of ${nameOfRange(request)}`
-    const applied = await this.#commit(made, plan.changes, { ...request, actor, message })
+    const applied = await this.#commit(planResult, plan.changes, { ...request, actor, message })
     return { ...applied, report: { ...applied.report, undoes, openings } }
   }
 
   /** @param work  the body of the transaction, for a caller that writes more than `writes` */
   async #commit(
-    made: ReportedPlan,
+    planResult: ReportedPlan,
     writes: readonly Change[],
-    { actor, message, planned_at: since = made.position, isImport = false }: Authorship,
-    work: Work = (_, writeAll) => writeAll(),
+    { actor, message, planned_at: since = planResult.position, isImport = false }: CommitOptions,
+    work: TransactionBody = (_, writeAll) => writeAll(),
   ): Promise<Applied> {
     const changes = writes.map(({ kind, before, after }): RowChange => {
       return { entity: this.#tableOf(kind), before, after }
@@ -302,11 +317,11 @@ export class GatewayConfiguration {
     }
     // The report is built first: after the commit the nodes need the CPU, and other writes wait for the
     // nodes.
-    const planned = this.#report(made)
+    const planned = this.#report(planResult)
     await this.#options.beforeWrite?.()
     try {
       const options = {
-        timeoutMs: isImport ? importLimitMs : statementLimitMs,
+        timeoutMs: isImport ? importTimeoutMs : statementTimeoutMs,
         fillsTables: isImport,
         message,
       }
@@ -322,20 +337,20 @@ export class GatewayConfiguration {
         written: { ...written, rows: [] },
       }
     } catch (error) {
-      const reason = this.#explain(error, writes)
-      if (reason) return { report: refusal([reason]) }
+      const reason = this.#explainStalePlan(error, writes)
+      if (reason) return { report: rejectionReport([reason]) }
       if (codeOf(error) !== 'outcome-unknown') throw error
-      const unknown = errorOf({
+      const outcomeUnknown = errorOf({
         code: 'outcome-unknown',
         message: 'Postgres has not confirmed the commit',
         hint: 'apply it again; only the missing changes will be written',
       })
-      return { report: { ...planned, outcome: 'unknown', position: null, errors: [unknown] } }
+      return { report: { ...planned, outcome: 'unknown', position: null, errors: [outcomeUnknown] } }
     }
   }
 
   /** @returns  the plan, or the errors that prevent applying the files */
-  async #plan(request: ConfigurationRequest, scope: PlanScope): Promise<MadePlan | ReportedError[]> {
+  async #plan(request: ConfigurationRequest, scope: PlanScope): Promise<FilePlan | ReportedError[]> {
     const { isMasked = false, isImport = false } = scope
     // Files that plugins read are not checked in an import, which may run on a machine that lacks them, nor
     // for a token that can only read.
@@ -349,13 +364,13 @@ export class GatewayConfiguration {
       throw error
     })
     if (read instanceof FileInvalid) return [errorOf(read.toJSON())]
-    const made = await this.#planFiles(request, read, model, scope)
+    const planResult = await this.#planFiles(request, read, model, scope)
     const secrets = request.show_secrets ? undefined : read.secrets
-    const maskFault = (fault: ReportedError) => secrets?.maskFault(fault) ?? fault
-    if (Array.isArray(made)) return made.map(maskFault)
+    const maskError = (issue: ReportedError) => secrets?.maskError(issue) ?? issue
+    if (Array.isArray(planResult)) return planResult.map(maskError)
     // The rows of a token that can only read are masked already.
     const masking = { showsValues: isMasked || !secrets, files: secrets }
-    return { ...made, warnings: made.warnings.map(maskFault), masking }
+    return { ...planResult, warnings: planResult.warnings.map(maskError), masking }
   }
 
   async #planFiles(
@@ -363,20 +378,20 @@ export class GatewayConfiguration {
     read: GatewayFiles,
     model: GatewayModel,
     { created, isMasked = false, at, isImport = false }: PlanScope,
-  ): Promise<MadePlan | ReportedError[]> {
+  ): Promise<FilePlan | ReportedError[]> {
     const { clock, random } = this.#options
     const { entries, otherRows } = read
     const isSkipped = (error: FileFault) => request.skip_unknown && error instanceof NotSupported
     const errors = read.errors.filter((error) => !isSkipped(error))
     if (errors.length > 0) return errors.map((error) => errorOf(error.toJSON()))
-    // Two warnings do not apply: the plan looks up outside references in the datastore, and an import writes
-    // `_rows`.
-    const found = read.warnings.filter(
+    // Drop two warnings that do not apply here: `NotInFile`, because the plan looks up such references in the
+    // datastore, and `RowsLeftOut`, because an import does write `_rows`.
+    const fileWarnings = read.warnings.filter(
       (warning) => !(warning instanceof NotInFile || (isImport && warning instanceof RowsLeftOut)),
     )
     const [first] = request.files
     const isEmpty = entries.length === 0 && !(isImport && otherRows.size > 0)
-    if (isEmpty && isImport) return [noEntities(first?.name)]
+    if (isEmpty && isImport) return [noEntitiesError(first?.name)]
 
     const headers = [...new Set(entries.map(({ header }) => header))]
     const selections = new Set(headers.map(({ tags }) => tags.toSorted().join()))
@@ -387,44 +402,46 @@ export class GatewayConfiguration {
 
     // Entries of the same plugin often share their fields.
     const distinct = new Set(entries.map(({ fields }) => fields))
-    const refused = distinct.values().find((fields) => !isStorableValue(fields))
-    const unstorable = refused && entries.find(({ fields }) => fields === refused)
+    const unstorableFields = distinct.values().find((fields) => !isStorableValue(fields))
+    const unstorable = unstorableFields && entries.find(({ fields }) => fields === unstorableFields)
     if (unstorable) {
       const message = 'a string contains a character that cannot be stored: NUL or an unpaired surrogate'
-      return [errorOf(conflictFault({ entry: unstorable, message }, '').toJSON())]
+      return [errorOf(conflictError({ entry: unstorable, message }, '').toJSON())]
     }
 
     const selected = isEmpty ? read.selectedTags : headers.flatMap(({ tags }) => tags)
     const tags = [...new Set([...request.tags, ...selected])]
     const scope = { prune: request.prune, tags, created }
-    const masked = isMasked ? maskEntries(entries) : 0
+    const maskedCount = isMasked ? maskEntries(entries) : 0
     const { entities } = model
-    // An import can have millions of entries, and mostly meets an empty datastore, so it reads all rows.
-    const concerned = new ConcernedRows(entities, isImport ? { prune: true } : scope)
-    const addConcerns = (stored: StoredRows) =>
-      addFileConcerns(concerned, { entities, entries, stored, scope })
-    const readRows = () => this.#reader.read(concerned, addConcerns, { isMasked, at })
+    // An import can have millions of entries, and usually runs against an empty datastore, so it reads all
+    // rows.
+    const relevantRows = new RelevantRows(entities, isImport ? { prune: true } : scope)
+    const extendSelection = (stored: StoredRows) =>
+      selectRowsForFiles(relevantRows, { entities, entries, stored, scope })
+    const readRows = () => this.#reader.read(relevantRows, extendSelection, { isMasked, at })
     const snapshot = await readRows()
     const startMs = clock.monotonic()
     const compared = isMasked ? 0 : await hashSecrets(entries, snapshot.stored, model.secrets)
     const seconds = Math.round((clock.monotonic() - startMs) / 1000)
     // A custom plugin can declare a hash as unique.
-    for (const { entity, fields } of entries) if (entity.hashed) concerned.addRow(entity, fields)
-    const { stored, position } = concerned.isOutdated ? await readRows() : snapshot
+    for (const { entity, fields } of entries) if (entity.hashed) relevantRows.addRow(entity, fields)
+    const { stored, position } = relevantRows.isStale ? await readRows() : snapshot
     const plan = planChanges({ entities, entries, stored, scope, nowMs: clock.now(), random })
-    // A file without entities is mostly an accident, but it is also the file with which Kong's users begin.
+    // A file without entities is usually a mistake, but Kong users also start with one. So reject it only if
+    // it would change something.
     if (isEmpty && plan.changes.length + plan.conflicts.length > 0) {
       const hint =
         'an empty file is treated as a mistake: to remove the last entities, delete them through the Admin API'
-      return [{ ...noEntities(first?.name), hint }]
+      return [{ ...noEntitiesError(first?.name), hint }]
     }
-    const conflicts = plan.conflicts.map((conflict) => conflictFault(conflict, first?.name ?? ''))
-    if (conflicts.length > 0) return conflicts.map((fault) => errorOf(fault.toJSON()))
-    const unmet = at === undefined ? await this.#findUnmet(plan.changes, isMasked) : []
+    const conflicts = plan.conflicts.map((conflict) => conflictError(conflict, first?.name ?? ''))
+    if (conflicts.length > 0) return conflicts.map((issue) => errorOf(issue.toJSON()))
+    const unmet = at === undefined ? await this.#findUnmetRequirements(plan.changes, isMasked) : []
     const unavailable = unmet.filter(({ code }) => code === 'plugin-unavailable')
     if (unavailable.length > 0 && !isImport)
       return unavailable.map((error) => ({ ...error, hint: PluginUnavailable.hint }))
-    const slow = errorOf({
+    const slowHashingWarning = errorOf({
       code: 'secrets-hashed',
       message: `comparing or hashing ${compared} passwords takes ${seconds} s`,
       hint: 'an exported file contains their hashes, which is faster',
@@ -432,34 +449,37 @@ export class GatewayConfiguration {
     const checks = new EntryWarnings(plan.rowsOf)
     const warnings = [
       ...describeOmissions(read.omissions, plan),
-      ...found,
+      ...fileWarnings,
       ...checks.find(model),
       ...(tags.length > 0 ? describeOutsideRoutes(plan, checks.rows, model) : []),
       ...describeOpenings(plan, stored, model, first?.name),
       ...describeLostExpiries(plan.changes, clock.now()),
       ...describeLoosenedBudgets(plan.changes),
     ]
-    const told = [...unmet, ...warnings.map((fault) => errorOf(fault.toJSON()))]
+    const reportedWarnings = [...unmet, ...warnings.map((issue) => errorOf(issue.toJSON()))]
     const rowsOf = (kind: string) => plan.rowsOf(kind).map(({ row }) => row)
     const children = new UntaggedChildren({ entities, tags, nowMs: clock.now() }, 'plan')
     const labels = new RowLabels(entities, rowsOf)
     for (const kind of plan.kinds) children.add(kind, rowsOf(kind), labels)
-    told.push(...children.describe())
-    if (compared > 0 && seconds > 0) told.push(slow)
-    if (isEmpty && !created) told.push(noEntities(first?.name))
-    if (masked > 0) told.push(notCompared(masked))
+    reportedWarnings.push(...children.describe())
+    if (compared > 0 && seconds > 0) reportedWarnings.push(slowHashingWarning)
+    if (isEmpty && !created) reportedWarnings.push(noEntitiesError(first?.name))
+    if (maskedCount > 0) reportedWarnings.push(secretsNotComparedWarning(maskedCount))
     return {
       ...plan,
       position,
       otherRows,
       stored,
-      warnings: told,
+      warnings: reportedWarnings,
       ...(request.list_routes && { routes: touchedRoutes(plan) }),
     }
   }
 
-  /** @param isMasked  true for a token that can only read, which must not learn which secrets nodes have */
-  async #findUnmet(changes: readonly Change[], isMasked = false): Promise<ReportedError[]> {
+  /**
+   * Reports what the changes need but some node lacks, such as a plugin or a referenced secret.
+   * @param isMasked  true for a read-only token, which must not reveal which secrets the nodes have
+   */
+  async #findUnmetRequirements(changes: readonly Change[], isMasked = false): Promise<ReportedError[]> {
     const rows = changes.flatMap(({ kind, action: operation, after: row }) =>
       row ? { entity: this.#tableOf(kind).name, operation, row } : [],
     )
@@ -472,8 +492,8 @@ export class GatewayConfiguration {
   }
 
   /**
-   * Reports a plan for review, with warnings of lost tokens. Finding these takes extra queries, so a write
-   * skips it.
+   * Reports a plan for review, with warnings about issued tokens that it would delete. Finding them takes
+   * extra queries, so `apply` skips this step.
    */
   async #preview(plan: ReportedPlan): Promise<ConfigurationReport> {
     const { store, model } = this.#options
@@ -509,7 +529,7 @@ export class GatewayConfiguration {
    * Explains a transaction that failed because the rows changed after planning. Returns undefined for other
    * errors.
    */
-  #explain(error: unknown, writes: readonly Change[]): ReportedError | undefined {
+  #explainStalePlan(error: unknown, writes: readonly Change[]): ReportedError | undefined {
     const hint = 'run the command again to get a new plan'
     const code = 'rows-changed'
     if (error instanceof RowsChanged) {
@@ -537,7 +557,7 @@ export class GatewayConfiguration {
     const [field, ...others] = Object.keys(values)
     const message = `the plan is out of date: ${error.message}`
     const conflict = { message, ...(entry && { entry }), ...(field && others.length === 0 && { field }) }
-    return errorOf({ ...conflictFault(conflict, '').toJSON(), code, hint })
+    return errorOf({ ...conflictError(conflict, '').toJSON(), code, hint })
   }
 }
 
@@ -549,12 +569,12 @@ function isStorableValue(value: Json): boolean {
   return true
 }
 
-function noEntities(file: string | undefined): ReportedError {
+function noEntitiesError(file: string | undefined): ReportedError {
   const message = 'no entities were found in the input, so nothing was deleted'
   return errorOf({ code: 'file-invalid', message, file: file ?? null })
 }
 
-function notEmpty(rows: number): ReportedError {
+function notEmptyError(rows: number): ReportedError {
   return errorOf({
     code: 'datastore-not-empty',
     message: `the database already contains ${rows} ${rows === 1 ? 'entity' : 'entities'}`,
@@ -562,7 +582,7 @@ function notEmpty(rows: number): ReportedError {
   })
 }
 
-function unknownTables(names: readonly string[]): ReportedError {
+function unknownTablesError(names: readonly string[]): ReportedError {
   return errorOf({
     code: 'not-supported',
     message: `_rows contains entities for ${names.join(', ')}, but no loaded plugin has such a table`,
@@ -570,7 +590,7 @@ function unknownTables(names: readonly string[]): ReportedError {
   })
 }
 
-function notCompared(count: number): ReportedError {
+function secretsNotComparedWarning(count: number): ReportedError {
   return errorOf({
     code: 'secrets-not-compared',
     message: `the secrets of ${count} ${count === 1 ? 'entity' : 'entities'} were not compared because this token is read-only`,
@@ -578,17 +598,17 @@ function notCompared(count: number): ReportedError {
   })
 }
 
-export function refusal(errors: readonly ReportedError[]): ConfigurationReport {
+export function rejectionReport(errors: readonly ReportedError[]): ConfigurationReport {
   const counts = { create: 0, update: 0, delete: 0, keep: 0 }
   const nodes = { position: null, applied: null, nodes: null, lagging: [] }
   return { outcome: 'refused', ...nodes, ...counts, changes: [], errors: [...errors], warnings: [] }
 }
 
-export function undoRefusal(errors: readonly ReportedError[]): UndoReport {
-  return { ...refusal(errors), undoes: [], openings: [] }
+export function undoRejectionReport(errors: readonly ReportedError[]): UndoReport {
+  return { ...rejectionReport(errors), undoes: [], openings: [] }
 }
 
-function notAllowed([first, ...others]: readonly Opening[]): ReportedError {
+function opensAccessError([first, ...others]: readonly Opening[]): ReportedError {
   const more = others.length > 0 ? `, and ${others.length} more` : ''
   return errorOf({
     code: 'undo-opens',
@@ -604,13 +624,13 @@ export function errorOf(
 }
 
 /**
- * Turns a conflict into a fault at the line of its entry.
- * @param file  the file to name if the conflict has no entry
+ * Turns a conflict into an error at the line of its entry.
+ * @param file  the file to report if the conflict has no entry
  */
-function conflictFault({ entry, field, message }: Conflict, file: string): FileFault {
+function conflictError({ entry, field, message }: Conflict, file: string): FileFault {
   if (!entry) return new FileInvalid(message, { file })
   return new FileInvalid(message, {
-    ...placeOf(entry.source),
+    ...locationOf(entry.source),
     entity: labelOf(entry),
     ...(field && { field }),
   })

@@ -1,4 +1,4 @@
-// Reads and validates configuration files in the dialects of Kong and decK, without access to a datastore.
+// Reads and validates configuration files in the formats of Kong and decK, without access to a datastore.
 
 import { yieldToEventLoop } from '../../base/event-loop.ts'
 import { isObject, type Json } from '../../base/json.ts'
@@ -6,12 +6,12 @@ import type { GatewayModel } from '../../model/model.ts'
 import { configuredKinds } from '../../model/stored.ts'
 import { findDuplicates } from './checks/duplicates.ts'
 import { EntryWarnings } from './checks/entry-warnings.ts'
-import { checkStandIns } from './checks/stand-ins.ts'
+import { checkUnfilledPlaceholders } from './checks/unfilled-placeholders.ts'
 import type { Entry, Omission } from './entry.ts'
 import { type FileFault, FileInvalid, FileWarning } from './errors.ts'
-import { refuseOmissions } from './planning/omissions.ts'
-import { Completion } from './reading/completion.ts'
-import { EntryCollector, otherKinds } from './reading/entries.ts'
+import { omissionErrors } from './planning/omissions.ts'
+import { EntryCollector, unsupportedKinds } from './reading/entries.ts'
+import { EntryValidator } from './reading/entry-validator.ts'
 import { FileSecrets } from './reading/file-secrets.ts'
 import { headerFields, readHeader } from './reading/header.ts'
 import { withoutRepeatedLinks } from './reading/links.ts'
@@ -22,10 +22,10 @@ import { type FileLimits, type InputFile, nodeLimits, readValues } from './readi
 import { type Content, type Member, membersOf, merge } from './yaml/source-locations.ts'
 
 /**
- * Completing this many entries takes about 20 ms. Reading then yields to the event loop, so the node stays
- * responsive.
+ * Validating this many entries and filling in their defaults takes about 20 ms. Reading then yields to the
+ * event loop, so the node stays responsive.
  */
-const entriesAtOnce = 200
+const entriesPerTick = 200
 
 export interface ReadOptions {
   readonly model: GatewayModel
@@ -35,8 +35,8 @@ export interface ReadOptions {
   /** Default: `nodeLimits`. */
   readonly limits?: FileLimits | undefined
   /**
-   * True if a plan follows. It knows the stored entities too, so warnings about entities that cannot work are
-   * left to that plan.
+   * True if the caller goes on to build a plan. The plan also sees the stored entities, so warnings about
+   * entities that cannot work are left to it.
    */
   readonly isPlanned?: boolean
 }
@@ -64,7 +64,7 @@ export async function readGateway(
 ): Promise<GatewayFiles> {
   const report = new Report()
   const placeholders = new Placeholders(environment, fillsAll)
-  const allKinds = [...configuredKinds(model.entities), ...otherKinds]
+  const allKinds = [...configuredKinds(model.entities), ...unsupportedKinds]
   const roots = files.flatMap((file) => readRoot(file, allKinds, placeholders, report, limits))
 
   const collector = new EntryCollector(model, report, limits)
@@ -78,9 +78,9 @@ export async function readGateway(
   }
 
   const { entries: collected, omissions } = collector
-  const completion = new Completion(model, report, collected)
+  const completion = new EntryValidator(model, report, collected)
   for (const [number, entry] of collected.entries()) {
-    if (number % entriesAtOnce === entriesAtOnce - 1) await yieldToEventLoop()
+    if (number % entriesPerTick === entriesPerTick - 1) await yieldToEventLoop()
     await completion.complete(entry)
   }
   const entries = withoutRepeatedLinks(collected)
@@ -89,23 +89,25 @@ export async function readGateway(
     for (const warning of EntryWarnings.ofEntries(entries.filter((entry) => completion.isValid(entry))).find(
       model,
     ))
-      report.addFault(warning)
-  checkStandIns(entries, report)
-  for (const fault of refuseOmissions(omissions)) report.addFault(fault)
+      report.addIssue(warning)
+  checkUnfilledPlaceholders(entries, report)
+  for (const issue of omissionErrors(omissions)) report.addIssue(issue)
   const otherRows = readOtherRows(roots, report)
-  const { faults } = report
+  const { issues } = report
   return {
     selectedTags,
     otherRows,
     entries,
     omissions,
     secrets: new FileSecrets(placeholders, entries),
-    errors: faults.filter((fault) => !(fault instanceof FileWarning)),
-    warnings: faults.filter((fault) => fault instanceof FileWarning),
+    errors: issues.filter((issue) => !(issue instanceof FileWarning)),
+    warnings: issues.filter((issue) => issue instanceof FileWarning),
   }
 }
 
-/** Returns the top-level map of a file. Reports a fault and returns an empty list if the file is unusable. */
+/**
+ * Returns the top-level map of a file. Reports an error and returns an empty list if the file is unusable.
+ */
 function readRoot(
   file: InputFile,
   kinds: readonly string[],
@@ -115,37 +117,38 @@ function readRoot(
 ): Member[] {
   try {
     const root = readValues(file, placeholders, report, limits)
-    const purpose = otherPurpose(root.value, kinds)
-    if (purpose === undefined) return [root]
-    const hint = purpose === holdsSettings ? `to check them, run: troop check -c ${file.name}` : undefined
-    throw new FileInvalid(`${file.name} ${purpose}`, { file: file.name }, hint)
+    const problem = describeWrongFileType(root.value, kinds)
+    if (problem === undefined) return [root]
+    const hint =
+      problem === settingsFileMessage ? `to check them, run: troop check -c ${file.name}` : undefined
+    throw new FileInvalid(`${file.name} ${problem}`, { file: file.name }, hint)
   } catch (error) {
     if (!(error instanceof FileInvalid)) throw error
-    report.addFault(error)
+    report.addIssue(error)
     return []
   }
 }
 
-const holdsSettings = 'contains node settings, not services and routes'
-const useDocument =
+const settingsFileMessage = 'contains node settings, not services and routes'
+const openApiHint =
   'create routes from it with "deck file openapi2kong", or put it in api_spec of the oas-validation plugin'
 const settingNames =
   /_listen(_ssl)?$|^(nginx|postgres|database|cassandra|cluster|workers|working_dir|custom_plugins)$/
 
 /**
- * Describes a file that is no gateway configuration, or returns undefined. Other files are often named
- * kong.yml, too.
+ * Returns why a file is not a gateway configuration, or undefined if it is one. Other kinds of files are
+ * often named kong.yml too.
  */
-function otherPurpose(root: Json, kinds: readonly string[]): string | undefined {
+function describeWrongFileType(root: Json, kinds: readonly string[]): string | undefined {
   if (root === null) return 'is empty'
   if (!isObject(root)) return 'must have top-level keys, such as "services:"'
   const names = Object.keys(root)
   // Swagger's `parameters` is also a key of Kong's files, so these two checks come first.
-  if (names.includes('openapi')) return `is an OpenAPI document, not a gateway configuration: ${useDocument}`
+  if (names.includes('openapi')) return `is an OpenAPI document, not a gateway configuration: ${openApiHint}`
   if (names.includes('swagger'))
-    return `is a Swagger document, not a gateway configuration: convert it to OpenAPI 3, and then ${useDocument}`
+    return `is a Swagger document, not a gateway configuration: convert it to OpenAPI 3, and then ${openApiHint}`
   if (names.some((name) => name in headerFields || kinds.includes(name))) return undefined
   if (names.includes('apiVersion')) return 'contains Kubernetes manifests, not services and routes'
-  if (names.some((name) => settingNames.test(name))) return holdsSettings
+  if (names.some((name) => settingNames.test(name))) return settingsFileMessage
   return `has ${names.slice(0, 3).join(', ')} at the top level, but no services, routes or other entities`
 }

@@ -1,5 +1,5 @@
-// An entry is an entity as a file declares it. This file has its types, and the labels that messages use for
-// it.
+// Defines the types for entries, and the labels that identify them in messages. An entry is an entity as
+// declared in a configuration file.
 import type { JsonObject, Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Entity } from '../../model/schema.ts'
@@ -14,8 +14,8 @@ export interface Entry {
    */
   fields: JsonObject
   /** The target of each reference, by field name. */
-  readonly references: Map<string, Entry | Outside>
-  /** The map that the entry was read from, with its place in the file. */
+  readonly references: Map<string, Entry | ExternalReference>
+  /** The map that the entry was read from, with its location in the file. */
   readonly source: Member
   /** The header of the entry's file. */
   readonly header: Header
@@ -31,7 +31,7 @@ export interface Omission {
 }
 
 /** A reference to a row that the files do not declare, and that must therefore exist in the datastore. */
-export interface Outside {
+export interface ExternalReference {
   readonly kind: string
   /** The field that `value` is looked up in: `id`, or the entity's unique key. */
   readonly by: string
@@ -42,7 +42,7 @@ export interface Outside {
 export interface Labelled {
   readonly entity: Entity
   readonly fields: JsonObject
-  readonly references: ReadonlyMap<string, Labelled | Outside>
+  readonly references: ReadonlyMap<string, Labelled | ExternalReference>
 }
 
 const singularOf = memoize(({ name }: Entity) => name.replace(/s$/, '').replaceAll('_', ' '))
@@ -57,7 +57,7 @@ export function labelOf({ entity, fields, references }: Labelled): string {
   const kind = singularOf(entity)
   const parents = (entity.links ? Object.keys(entity.links) : [...references.keys()])
     .flatMap((field) => references.get(field) ?? [])
-    .map((other) => ('entity' in other ? labelOf(other) : describeOutside(other)))
+    .map((other) => ('entity' in other ? labelOf(other) : describeExternalReference(other)))
   if (entity.links && parents.length > 1) return parents.join(' in ')
   const isNamed = typeof name === 'string'
   const subject = isNamed ? `${kind} ${name}` : kind
@@ -70,7 +70,10 @@ export function isCredential({ fields }: Entity): boolean {
   return fields.consumer?.required === true
 }
 
-/** Returns the field with the id of the consumer that a row is, or belongs to. */
+/**
+ * Returns the name of the field that holds the owning consumer's id (`id` for a consumer itself), or
+ * undefined if the entity has no consumer.
+ */
 export function ownerFieldOf({ name, fields }: Entity): string | undefined {
   if (name === 'consumers') return 'id'
   return fields.consumer?.reference === 'consumers' ? 'consumer' : undefined
@@ -83,7 +86,10 @@ const parentFields: Readonly<Record<string, readonly string[]>> = {
   plugins: ['route', 'service', 'consumer', 'consumer_group'],
 }
 
-/** Returns the references to the entities that a row belongs to. An export nests it if exactly one is set. */
+/**
+ * Returns the fields that refer to a row's possible parents. An export nests the row under its parent if
+ * exactly one of them is set.
+ */
 export function parentFieldsOf(entity: Entity): readonly string[] {
   return isCredential(entity) ? ['consumer'] : (parentFields[entity.name] ?? [])
 }
@@ -104,7 +110,7 @@ export function withoutRandomValues({ entity, fields }: Entry, row: Row): Row {
     : { ...row, ...Object.fromEntries(generated.map((name) => [name, null])) }
 }
 
-export function describeOutside({ kind, value }: Outside): string {
+export function describeExternalReference({ kind, value }: ExternalReference): string {
   return `${kind.replace(/s$/, '').replaceAll('_', ' ')} ${value}`
 }
 

@@ -7,24 +7,24 @@ import { FileInvalid } from './errors.ts'
 import { Placeholders } from './reading/placeholders.ts'
 import { Report } from './reading/report.ts'
 import { readValues } from './reading/values.ts'
-import { type Content, membersOf, placeOf } from './yaml/source-locations.ts'
+import { type Content, locationOf, membersOf } from './yaml/source-locations.ts'
 
 type Path = readonly (string | number)[]
 type Fields = { [name: string | number]: Fields | string | null }
 
-/** A place in the file, with the innermost entity around it. */
-interface Position {
+/** A location in the file, with the innermost entity around it. */
+interface FileLocation {
   readonly path: Path
   readonly entity?: { readonly path: Path; readonly content: Content } | undefined
 }
 
-type Located = Position & { readonly error: ReportedError }
+type Located = FileLocation & { readonly error: ReportedError }
 
 /**
  * Bounds the depth of an error's path. No real field is this deep, but an unknown field's name can have any
  * number of dots.
  */
-const stepsMax = 50
+const maxPathDepth = 50
 
 /** The names of the lists that hold entities. */
 type Kinds = readonly string[]
@@ -43,7 +43,9 @@ export function errorFields(
   const located = locate(kinds, root, errors)
   if (!isFlat) return { fields: nest(root, located) }
   const byEntity = Map.groupBy(located, ({ entity }) => entity)
-  const flattened = [...byEntity].flatMap(([entity, own]) => (entity ? [flatten(kinds, entity, own)] : []))
+  const flattened = [...byEntity].flatMap(([entity, entityErrors]) =>
+    entity ? [flatten(kinds, entity, entityErrors)] : [],
+  )
   return { fields: nest(root, byEntity.get(undefined) ?? []), flattened_errors: flattened }
 }
 
@@ -62,13 +64,15 @@ function rootOf(text: string): Content {
  */
 function locate(kinds: Kinds, root: Content, errors: readonly ReportedError[]): Located[] {
   const keyOf = ({ line, column }: Pick<ReportedError, 'line' | 'column'>) => `${line}:${column}`
-  const positions = new Map<string, Position | undefined>(errors.map((error) => [keyOf(error), undefined]))
-  const visit = (container: Content, outer: Position): void => {
+  const positions = new Map<string, FileLocation | undefined>(
+    errors.map((error) => [keyOf(error), undefined]),
+  )
+  const visit = (container: Content, outer: FileLocation): void => {
     for (const [name, member] of membersOf(container)) {
       const position = positionIn(kinds, outer, name, member)
-      const key = keyOf(placeOf(member))
-      // Aliases share the place of their anchor, which may lie outside any entity. A use inside an entity
-      // wins.
+      const key = keyOf(locationOf(member))
+      // YAML aliases have the location of their anchor, which may lie outside any entity. Prefer a use inside
+      // an entity.
       if (positions.has(key) && !positions.get(key)?.entity) positions.set(key, position)
       visit(member, position)
     }
@@ -82,10 +86,10 @@ function locate(kinds: Kinds, root: Content, errors: readonly ReportedError[]): 
 
 function positionIn(
   kinds: Kinds,
-  { path: outer, entity }: Position,
+  { path: outer, entity }: FileLocation,
   name: string | number,
   content: Content,
-): Position {
+): FileLocation {
   const path = [...outer, name]
   const isListed = outer.length === (entity?.path.length ?? 0) + 1 && kinds.includes(String(outer.at(-1)))
   const isEntity = isListed && typeof name === 'number' && isObject(content.value)
@@ -95,7 +99,7 @@ function positionIn(
 function nest(root: Content, located: readonly Located[]): JsonObject {
   const fields: Fields = {}
   for (const { path, entity, error } of located) {
-    const names = error.field?.match(/[^.[\]]+/g)?.slice(0, stepsMax)
+    const names = error.field?.match(/[^.[\]]+/g)?.slice(0, maxPathDepth)
     const steps = names ? stepsTo(names, entity?.content ?? root) : ['@entity', 0]
     const start = entity?.path ?? (names ? [] : path)
     put(fields, [...start, ...steps], messageOf(error))
@@ -116,7 +120,7 @@ function stepsTo([name, ...others]: readonly string[], container: Content | unde
 
 function flatten(
   kinds: Kinds,
-  { path, content }: NonNullable<Position['entity']>,
+  { path, content }: NonNullable<FileLocation['entity']>,
   located: readonly Located[],
 ): JsonObject {
   const holdsEntities = (name: string, list: Json) =>
@@ -137,8 +141,8 @@ function flatten(
 }
 
 /**
- * Prefixes a `not-supported` error with the names. One error covers all missing plugins, so its place cannot
- * identify them.
+ * Prefixes a `not-supported` error with the plugin names. One error covers all missing plugins, so its
+ * location cannot identify them.
  */
 function messageOf({ code, entity, message }: ReportedError): string {
   return code === 'not-supported' ? `${entity}: ${message}` : message

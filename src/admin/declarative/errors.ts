@@ -1,13 +1,13 @@
-// The faults of a configuration file, each with its place. The class decides whether a fault is fatal,
-// skippable or a warning.
+// Errors and warnings found in a configuration file, each with its location. The class determines whether an
+// issue is fatal, skippable or a warning.
 
 import { TroopError } from '../../base/errors.ts'
 import { escapeControls } from '../../base/text.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
 
-export interface FaultPlace {
+export interface IssueLocation {
   readonly file: string
-  /** Absent if the fault concerns the whole file. The message must then name the file. */
+  /** Absent if the issue applies to the entire file. The message must then include the file name. */
   readonly line?: number
   readonly column?: number
   /** The entity's label, such as `route orders-write`. */
@@ -17,9 +17,9 @@ export interface FaultPlace {
 }
 
 export abstract class FileFault extends TroopError {
-  readonly place: FaultPlace
+  readonly place: IssueLocation
 
-  constructor(code: string, message: string, place: FaultPlace, hint?: string) {
+  constructor(code: string, message: string, place: IssueLocation, hint?: string) {
     super(code, message, { hint })
     this.place = place
   }
@@ -31,14 +31,15 @@ export abstract class FileFault extends TroopError {
   }
 
   override toString(): string {
-    return describeFault(this.toJSON())
+    return describeFileIssue(this.toJSON())
   }
 }
 
 /**
- * Formats a fault as `kong.yml:14: service orders, port: expected an integer`. Escapes keep it on one line.
+ * Formats an issue as `kong.yml:14: service orders, port: expected an integer`. Control characters are
+ * escaped to keep it on one line.
  */
-export function describeFault({ file, line, entity, field, message }: ReportedError): string {
+export function describeFileIssue({ file, line, entity, field, message }: ReportedError): string {
   const subject = [entity, field].filter(Boolean).join(', ')
   const text =
     line === null ? message : [`${file}:${line}`, ...(subject ? [subject] : []), message].join(': ')
@@ -46,7 +47,7 @@ export function describeFault({ file, line, entity, field, message }: ReportedEr
 }
 
 export class FileInvalid extends FileFault {
-  constructor(message: string, place: FaultPlace, hint?: string) {
+  constructor(message: string, place: IssueLocation, hint?: string) {
     super('file-invalid', message, place, hint)
   }
 }
@@ -56,7 +57,7 @@ export class FileInvalid extends FileFault {
  * file.
  */
 export class NotSupported extends FileFault {
-  constructor(message: string, place: FaultPlace, hint?: string) {
+  constructor(message: string, place: IssueLocation, hint?: string) {
     super('not-supported', message, place, hint)
   }
 }
@@ -68,7 +69,7 @@ export abstract class FileWarning extends FileFault {}
  * The target of a reference is not in the files. This is only a warning, because the datastore may have it.
  */
 export class NotInFile extends FileWarning {
-  constructor(message: string, place: FaultPlace, hint?: string) {
+  constructor(message: string, place: IssueLocation, hint?: string) {
     super('not-in-file', message, place, hint)
   }
 }
@@ -78,7 +79,7 @@ export class NotInFile extends FileWarning {
  * DNS.
  */
 export class HostSuspicious extends FileWarning {
-  constructor(message: string, place: FaultPlace, hint: string) {
+  constructor(message: string, place: IssueLocation, hint: string) {
     super('host-suspicious', message, place, hint)
   }
 }
@@ -87,49 +88,49 @@ export class HostSuspicious extends FileWarning {
  * A path looks like a pattern but is matched literally, so the route would not match the intended requests.
  */
 export class PathLiteral extends FileWarning {
-  constructor(message: string, place: FaultPlace, hint: string) {
+  constructor(message: string, place: IssueLocation, hint: string) {
     super('path-literal', message, place, hint)
   }
 }
 
 /** A value is valid, but probably does not have the intended effect. */
 export class ValueDoubtful extends FileWarning {
-  constructor(message: string, place: FaultPlace, hint?: string) {
+  constructor(message: string, place: IssueLocation, hint?: string) {
     super('value-doubtful', message, place, hint)
   }
 }
 
 /** A plan with tags affects routes that lack these tags. */
 export class OutsideTags extends FileWarning {
-  constructor(message: string, place: FaultPlace, hint: string) {
+  constructor(message: string, place: IssueLocation, hint: string) {
     super('outside-tags', message, place, hint)
   }
 }
 
 /** A plan can move requests to a route with weaker security plugins. */
 export class RouteOpens extends FileWarning {
-  constructor(message: string, place: FaultPlace) {
+  constructor(message: string, place: IssueLocation) {
     super('route-opens', message, place, 'if this is not intended, give both routes the same plugins')
   }
 }
 
-/** A plan takes the `ttl` off a credential. */
+/** A plan removes the `ttl` from a credential. */
 export class ExpiryRemoved extends FileWarning {
-  constructor(message: string, place: FaultPlace, hint: string) {
+  constructor(message: string, place: IssueLocation, hint: string) {
     super('ttl-removed', message, place, hint)
   }
 }
 
-/** A plan removes the answer limit of ai-budget, or resets its counts. */
+/** A plan removes the response token limit of ai-budget, or resets its counters. */
 export class BudgetLoosened extends FileWarning {
-  constructor(message: string, place: FaultPlace, hint: string) {
+  constructor(message: string, place: IssueLocation, hint: string) {
     super('budget-loosened', message, place, hint)
   }
 }
 
-/** A variable such as `$X` was not filled. Its name would be stored as the value, even as a password. */
+/** A variable such as `$X` was not substituted. Its name would be stored as the value, even as a password. */
 export class NotFilled extends FileWarning {
-  constructor(variable: string, place: FaultPlace) {
+  constructor(variable: string, place: IssueLocation) {
     super(
       'not-filled',
       `${variable} was not substituted`,
@@ -141,7 +142,7 @@ export class NotFilled extends FileWarning {
 
 /** Only an import writes the rows under `_rows`. */
 export class RowsLeftOut extends FileWarning {
-  constructor(counts: string, place: FaultPlace) {
+  constructor(counts: string, place: IssueLocation) {
     super(
       'rows-left-out',
       `_rows is skipped: ${counts}`,

@@ -7,11 +7,14 @@ import type { ReportedError } from '../../reports/configuration-change.ts'
 import { parentFieldsOf } from './entry.ts'
 import type { RowLabels } from './planning/row-labels.ts'
 
-/** A portal can add thousands of credentials, so a last warning counts the rest. */
-const namedMax = 20
+/**
+ * The most entities that get a warning of their own. A developer portal can add thousands of credentials, so
+ * a final warning counts the rest.
+ */
+const maxListed = 20
 
 /** These kinds affect all callers of a route, so credentials must not crowd them out of the list. */
-const firstKinds = ['plugins', 'routes', 'targets', 'snis']
+const priorityKinds = ['plugins', 'routes', 'targets', 'snis']
 
 export interface TagOptions {
   readonly entities: ReadonlyMap<string, Entity>
@@ -23,14 +26,16 @@ export class UntaggedChildren {
   readonly #options: TagOptions
   readonly #use: 'plan' | 'export'
   /** The labels of the first children, by kind in the order of the warnings. */
-  readonly #named: ReadonlyMap<string, string[]>
+  readonly #labelsByKind: ReadonlyMap<string, string[]>
   #count = 0
 
   /** @param use  an export includes untagged links, such as group memberships, with their consumer */
   constructor(options: TagOptions, use: 'plan' | 'export') {
     this.#options = options
     this.#use = use
-    this.#named = new Map([...firstKinds, ...configuredKinds(options.entities)].map((kind) => [kind, []]))
+    this.#labelsByKind = new Map(
+      [...priorityKinds, ...configuredKinds(options.entities)].map((kind) => [kind, []]),
+    )
   }
 
   /** @param labels  finds the parents of the rows */
@@ -38,7 +43,7 @@ export class UntaggedChildren {
     const { entities, tags } = this.#options
     if (tags.length === 0) return
     const entity = entities.get(kind) as Entity
-    const named = this.#named.get(kind) ?? []
+    const named = this.#labelsByKind.get(kind) ?? []
     for (const row of rows.filter((row) => this.#isSkipped(entity, row))) {
       const [parent] = parentFieldsOf(entity).flatMap((field) => {
         const other = entity.fields[field]?.reference as string
@@ -47,7 +52,7 @@ export class UntaggedChildren {
       })
       if (!parent) continue
       this.#count++
-      if (named.length === namedMax) continue
+      if (named.length === maxListed) continue
       const [label, owner] = [labels.of(kind, row), labels.of(...parent)]
       named.push(label.includes(owner) ? label : `${label} of ${owner}`)
     }
@@ -57,7 +62,7 @@ export class UntaggedChildren {
     const { tags } = this.#options
     const effect = this.#use === 'plan' ? 'the files do not manage it' : 'it is not exported'
     const lack = `${tags.length === 1 ? 'the tag' : 'one of the tags'} ${tags.join(', ')}`
-    const labels = [...this.#named.values()].flat().slice(0, namedMax)
+    const labels = [...this.#labelsByKind.values()].flat().slice(0, maxListed)
     const named = labels.map((label) => `${label} is missing ${lack}, so ${effect}`)
     const rest = this.#count - named.length
     const hint =

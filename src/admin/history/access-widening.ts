@@ -1,5 +1,6 @@
-// Finds the parts of an undo that can let requests pass that are refused now. A change counts as one unless a
-// rule for its kind finds it harmless: a needless question costs less than an open route.
+// Finds "openings": the parts of an undo that may admit requests that are currently rejected. A change counts
+// as an opening unless the rule for its entity type finds it harmless, since an unnecessary prompt costs less
+// than an unprotected route.
 import type { Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { PluginRow, RouteRow, ServiceRow } from '../../model/entity-rows.ts'
@@ -7,30 +8,33 @@ import type { GatewayModel } from '../../model/model.ts'
 import { canShadow } from '../../model/routes/route-overlap.ts'
 import type { Opening } from '../../reports/undo.ts'
 import {
+  createdOrDeletedIds,
   descriptiveFields,
+  isCreatedOrDeletedWithOwner,
   isDescriptive,
-  passesWithSubject,
-  passingIdsOf,
 } from '../declarative/guards/change-kinds.ts'
-import { describeMove, GuardComparison } from '../declarative/guards/guard-comparison.ts'
-import { Guards, overrides } from '../declarative/guards/guards.ts'
+import { overrides, SecurityPluginIndex } from '../declarative/guards/guards.ts'
 import { pluginRoles } from '../declarative/guards/plugin-roles.ts'
+import { describeMove, SecurityComparison } from '../declarative/guards/security-comparison.ts'
 import type { ChangeOf } from '../declarative/guards/typed-rows.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
 import type { Change } from '../declarative/planning/plan.ts'
-import { actOf, CallerOpenings } from './caller-widening.ts'
-import { FormerGuards, type GuardHistory } from './former-guards.ts'
+import { CallerOpenings, describeAction } from './caller-widening.ts'
 import type { Inverse } from './inverse.ts'
+import { PreviousSecurityPlugins, type SecurityHistory } from './previous-security-plugins.ts'
 
 export interface OpeningOptions {
   readonly model: GatewayModel
   readonly stored: StoredRows
-  /** Only an undo with a change that `needsHistory` needs its events. */
-  readonly history: GuardHistory
+  /** Its events are needed only if `needsHistory` is true for some change of the undo. */
+  readonly history: SecurityHistory
   readonly nowMs: number
 }
 
-/** The rule that judges each kind of entity. Every change of another kind is an opening. */
+/**
+ * The rule that evaluates each entity type. `group` is an acl group, and `plan` is a consumer group. Any
+ * change to an unlisted type counts as an opening.
+ */
 export const entityRules: ReadonlyMap<string, Rule> = new Map([
   ['services', 'service'],
   ['routes', 'route'],
@@ -49,10 +53,10 @@ export const entityRules: ReadonlyMap<string, Rule> = new Map([
   ['key_sets', 'trusted'],
   ['keys', 'trusted'],
   ['vaults', 'vault'],
-  // These prove to others who the gateway is.
+  // Certificates and SNIs only authenticate the gateway to others.
   ['certificates', 'harmless'],
   ['snis', 'harmless'],
-  // These choose a server for a request that has passed all guards.
+  // Upstreams and targets only choose a server for a request that has passed all security plugins.
   ['upstreams', 'harmless'],
   ['targets', 'harmless'],
 ])
@@ -62,7 +66,7 @@ type Rule =
   | ('consumer' | 'group' | 'plan' | 'credential' | 'mapping' | 'trusted' | 'vault')
   | 'harmless'
 
-/** These fields do not decide which requests reach which server, by the kind of their entity. */
+/** The fields that do not affect which requests reach which server, by entity type. */
 const forwardingFields: Readonly<Record<string, readonly string[]>> = {
   routes: [
     'name',
@@ -87,15 +91,17 @@ const forwardingFields: Readonly<Record<string, readonly string[]>> = {
   ] satisfies (keyof ServiceRow)[],
 }
 
-/** So many pairs of routes take about a second. Beyond that, any two routes count as overlapping. */
-const routePairsMax = 5_000_000
+/**
+ * Comparing this many pairs of routes takes about a second. Beyond that, any two routes count as overlapping.
+ */
+const maxRoutePairs = 5_000_000
 
 export function findOpenings(inverse: Inverse, options: OpeningOptions): Opening[] {
   const finder = new OpeningFinder(inverse, options)
   return inverse.changes.flatMap((change) => finder.openingOf(change) ?? [])
 }
 
-/** Whether the change brings something back that may have had guards. */
+/** Whether the change restores something that may have had security plugins. */
 export function needsHistory(change: Change): boolean {
   return restoresAccess(change) || restoresConsumer(change)
 }
@@ -104,7 +110,7 @@ export function restoresConsumer({ kind, before }: Change): boolean {
   return kind === 'consumers' && !before
 }
 
-/** Whether the change brings back a way for requests to reach a server. */
+/** Whether the change restores a way for requests to reach a server. */
 function restoresAccess({ kind, before, after, fields }: Change): boolean {
   const harmless = forwardingFields[kind]
   if (!harmless || !after) return false
@@ -113,27 +119,27 @@ function restoresAccess({ kind, before, after, fields }: Change): boolean {
 
 class OpeningFinder {
   readonly #labels: Inverse['labels']
-  readonly #now: Guards
-  readonly #afterwards: Guards
-  readonly #comparison: GuardComparison
-  readonly #former: FormerGuards
+  readonly #current: SecurityPluginIndex
+  readonly #planned: SecurityPluginIndex
+  readonly #comparison: SecurityComparison
+  readonly #previousPlugins: PreviousSecurityPlugins
   readonly #callers: CallerOpenings
-  /** The ids of the rows that the undo deletes or brings back. */
-  readonly #passingIds: ReadonlySet<unknown>
+  /** The ids of the rows that the undo deletes or restores. */
+  readonly #createdOrDeletedIds: ReadonlySet<unknown>
   readonly #canShadow: typeof canShadow
 
   constructor({ changes, final, labels }: Inverse, { model, stored, history, nowMs }: OpeningOptions) {
     const roles = pluginRoles(model)
-    const [now, afterwards] = [new Guards(stored, roles), new Guards(final, roles)]
+    const [current, planned] = [new SecurityPluginIndex(stored, roles), new SecurityPluginIndex(final, roles)]
     this.#labels = labels
-    this.#now = now
-    this.#afterwards = afterwards
-    this.#comparison = new GuardComparison(model, now, afterwards)
-    this.#former = new FormerGuards(history, stored, final, afterwards)
-    this.#callers = new CallerOpenings({ stored, final, now, afterwards, nowMs })
-    this.#passingIds = passingIdsOf(changes)
+    this.#current = current
+    this.#planned = planned
+    this.#comparison = new SecurityComparison(model, current, planned)
+    this.#previousPlugins = new PreviousSecurityPlugins(history, stored, final, planned)
+    this.#callers = new CallerOpenings({ stored, final, current, planned, nowMs })
+    this.#createdOrDeletedIds = createdOrDeletedIds(changes)
     const pairs = changes.filter(({ kind }) => kind === 'routes').length * (final.get('routes')?.length ?? 0)
-    this.#canShadow = pairs > routePairsMax ? () => true : canShadow
+    this.#canShadow = pairs > maxRoutePairs ? () => true : canShadow
   }
 
   openingOf(change: Change): Opening | undefined {
@@ -159,38 +165,44 @@ class OpeningFinder {
       case 'consumer':
         return this.#effectOfConsumer(change as ChangeOf<'consumers'>)
       case 'group':
-        return callers.ofGroup(change, this.#passingIds.has(change.before?.consumer))
+        return callers.effectOfAclGroup(change, this.#createdOrDeletedIds.has(change.before?.consumer))
       case 'plan':
-        return callers.ofPlan(change, this.#passingIds.has(change.before?.consumer))
+        return callers.effectOfConsumerGroup(change, this.#createdOrDeletedIds.has(change.before?.consumer))
       case 'credential':
-        return callers.ofCredential(change)
+        return callers.effectOfCredential(change)
       case 'mapping':
-        return callers.ofMapping(change)
+        return callers.effectOfMtlsMapping(change)
       case 'trusted':
-        return callers.ofTrusted(change)
+        return callers.effectOfTrustMaterial(change)
       case 'vault':
-        return callers.ofVault(change)
+        return callers.effectOfVault(change)
       case undefined:
-        return `${actOf(change)}, and its plugin may use it to admit callers`
+        return `${describeAction(change)}, and its plugin may use it to admit callers`
     }
   }
 
-  /** The routes of a service that is deleted or comes back have changes of their own. */
+  /**
+   * The routes of a service that is deleted or restored have their own changes, so they are evaluated
+   * separately.
+   */
   #effectOfService(change: ChangeOf<'services'>): string | undefined {
     const { before, after, fields } = change
     if (!after || !restoresAccess(change)) return undefined
-    if (!before) return comesBackWithout(this.#former.ofRestoredService(after))
-    for (const route of this.#afterwards.routesOf(after.id)) {
-      const moved = fields.includes('enabled') && this.#effectOfSwitch(after, route)
+    if (!before) return describeRestoredWithout(this.#previousPlugins.lostByRestoredService(after))
+    for (const route of this.#planned.routesOf(after.id)) {
+      const moved = fields.includes('enabled') && this.#effectOfToggle(after, route)
       if (moved) return moved
-      const lost = after.enabled && this.#former.ofRoute(route)
+      const lost = after.enabled && this.#previousPlugins.lostByRoute(route)
       if (lost) return `is reachable through ${this.#labels.of('routes', route)} without its previous ${lost}`
     }
     return undefined
   }
 
-  /** The routes of a disabled service take no requests. */
-  #effectOfSwitch(service: ServiceRow, route: RouteRow): string | undefined {
+  /**
+   * The effect of enabling or disabling a service on one of its routes. The routes of a disabled service
+   * match no requests.
+   */
+  #effectOfToggle(service: ServiceRow, route: RouteRow): string | undefined {
     return service.enabled ? this.#requestsTakenBy(route) : this.#requestsLostBy(route)
   }
 
@@ -198,22 +210,28 @@ class OpeningFinder {
     const { before, after, fields } = change
     if (!after) return before && this.#requestsLostBy(before)
     if (!restoresAccess(change)) return undefined
-    const lost = before ? this.#former.ofRoute(after) : this.#former.ofRestoredRoute(after)
+    const lost = before
+      ? this.#previousPlugins.lostByRoute(after)
+      : this.#previousPlugins.lostByRestoredRoute(after)
     const moved = (before && this.#requestsLostBy(before)) ?? this.#requestsTakenBy(after)
-    // The addresses of the clients of a TCP route do the work of ip-restriction.
-    const isUnfenced = fields.includes('sources') && before?.sources?.length
-    return comesBackWithout(lost) ?? moved ?? (isUnfenced ? 'reverts to its previous sources' : undefined)
+    // A TCP route's `sources` restrict client addresses, as ip-restriction does.
+    const changesSources = fields.includes('sources') && before?.sources?.length
+    return (
+      describeRestoredWithout(lost) ??
+      moved ??
+      (changesSources ? 'reverts to its previous sources' : undefined)
+    )
   }
 
   #requestsLostBy(route: RouteRow): string | undefined {
-    if (this.#now.runningOn(route).length === 0) return undefined
-    for (const group of this.#afterwards.routeGroups) {
-      const heir = group.find((other) => this.#canShadow(route, other))
-      const weakness = heir && this.#comparison.weaknessOf(route, heir)
+    if (this.#current.runningOn(route).length === 0) return undefined
+    for (const group of this.#planned.routeGroups) {
+      const newMatch = group.find((other) => this.#canShadow(route, other))
+      const weakness = newMatch && this.#comparison.weaknessOf(route, newMatch)
       if (weakness)
         return describeMove(
-          heir.id === route.id ? 'keeps' : 'leaves',
-          this.#labels.of('routes', heir),
+          newMatch.id === route.id ? 'keeps' : 'leaves',
+          this.#labels.of('routes', newMatch),
           weakness,
         )
     }
@@ -221,41 +239,44 @@ class OpeningFinder {
   }
 
   #requestsTakenBy(route: RouteRow): string | undefined {
-    for (const group of this.#now.routeGroups) {
-      const owner = group.find((other) => this.#canShadow(route, other))
-      const weakness = owner && this.#comparison.weaknessOf(owner, route)
-      if (weakness) return describeMove('takes', this.#labels.of('routes', owner), weakness)
+    for (const group of this.#current.routeGroups) {
+      const currentMatch = group.find((other) => this.#canShadow(route, other))
+      const weakness = currentMatch && this.#comparison.weaknessOf(currentMatch, route)
+      if (weakness) return describeMove('takes', this.#labels.of('routes', currentMatch), weakness)
     }
     return undefined
   }
 
   #effectOfPlugin({ before, after, fields }: ChangeOf<'plugins'>): string | undefined {
-    const { isGuard } = this.#now.roles
-    if (before && isGuard(before)) {
-      if (after) return isGuard(after) ? `reverts to its previous ${joinWithAnd(fields)}` : 'is disabled'
-      return passesWithSubject(before, this.#passingIds) ? undefined : 'is deleted'
+    const { isSecurityPlugin } = this.#current.roles
+    if (before && isSecurityPlugin(before)) {
+      if (after)
+        return isSecurityPlugin(after) ? `reverts to its previous ${joinWithAnd(fields)}` : 'is disabled'
+      return isCreatedOrDeletedWithOwner(before, this.#createdOrDeletedIds) ? undefined : 'is deleted'
     }
     return (after && this.#effectOnOthers(after)) ?? (before && this.#effectOnOthers(before))
   }
 
   #effectOnOthers(plugin: PluginRow): string | undefined {
-    const { roleOf, isGuard } = this.#now.roles
-    if (roleOf(plugin) === 'harmless' || passesWithSubject(plugin, this.#passingIds)) return undefined
-    const others = this.#now.beside(plugin)
-    const wider = isGuard(plugin) && others.find((guard) => overrides(plugin, guard))
+    const { roleOf, isSecurityPlugin } = this.#current.roles
+    if (roleOf(plugin) === 'harmless' || isCreatedOrDeletedWithOwner(plugin, this.#createdOrDeletedIds))
+      return undefined
+    const others = this.#current.runningAlongside(plugin)
+    const wider =
+      isSecurityPlugin(plugin) && others.find((securityPlugin) => overrides(plugin, securityPlugin))
     if (wider) return `overrides ${this.#labels.of('plugins', wider)}`
-    const passed = others.find((guard) => this.#comparison.canGetPast(plugin, guard))
-    return passed && `can let requests bypass ${this.#labels.of('plugins', passed)}`
+    const bypassed = others.find((securityPlugin) => this.#comparison.canBypass(plugin, securityPlugin))
+    return bypassed && `can let requests bypass ${this.#labels.of('plugins', bypassed)}`
   }
 
   #effectOfConsumer(change: ChangeOf<'consumers'>): string | undefined {
     const { before, after } = change
     const isDenied = (group: Row[string] | undefined) => this.#callers.isDenied(group)
-    const lost = after && !before ? this.#former.ofRestoredConsumer(after, isDenied) : undefined
-    return comesBackWithout(lost) ?? this.#callers.ofConsumer(change)
+    const lost = after && !before ? this.#previousPlugins.lostByRestoredConsumer(after, isDenied) : undefined
+    return describeRestoredWithout(lost) ?? this.#callers.effectOfConsumer(change)
   }
 }
 
-function comesBackWithout(lost: string | undefined): string | undefined {
+function describeRestoredWithout(lost: string | undefined): string | undefined {
   return lost && `is restored without its previous ${lost}`
 }

@@ -1,4 +1,5 @@
-// Finds the authors for `troop undo --by`. A part of a name suits a search, but `ci` must not undo `lucia`.
+// Resolves the author name given to `troop undo --by`. A substring match suits a search, but `--by ci` must
+// not undo the changes of `lucia`, so exact matches take priority.
 import type { RowReader } from '../../datastore/rows/store.ts'
 import { usersTable } from '../../model/stored.ts'
 import { actorOfUser, signInPrefix } from '../../reports/users.ts'
@@ -12,15 +13,15 @@ export interface AuthorSources {
   readonly tokenNames: readonly string[]
 }
 
-/** The kind before a name, as in `user:mira` and `admin-api 10.0.4.7`. */
+/** The prefix that gives an author's type, as in `user:mira` and `admin-api 10.0.4.7`. */
 const kindPrefix = /^(?:admin-api (?:::ffff:)?|[a-z]+:)/i
 
-/** The log records the names of tokens without their kind. */
+/** The log records the names of tokens without this prefix. */
 const tokenPrefix = /^token:/i
 
 /**
- * Returns the authors whose whole name is `given`, or undefined if nobody has that name. It reads the whole
- * log, so that the meaning of a name does not depend on the range of the undo.
+ * Returns the authors whose full name is `given`, or undefined if there are none. Reads the entire log, so
+ * that the meaning of a name does not depend on the range of the undo.
  */
 export async function findAuthors(
   { changeLog, store, tokenNames }: AuthorSources,
@@ -28,7 +29,7 @@ export async function findAuthors(
 ): Promise<readonly string[] | undefined> {
   const name = given.replace(tokenPrefix, '')
   if (name === '') return undefined
-  // Users, too, may have written nothing.
+  // Include users, who may not appear in the log either.
   const users = (await store.distinct(usersTable, 'name')).map(actorOfUser)
   const known = [...new Set([...tokenNames, ...users, ...(await listActors(changeLog, name))])]
   // A person whose token has become a user is one author under both names.

@@ -1,9 +1,14 @@
-// Finds the openings in the rows that guards read: consumers, credentials, groups, authorities, keys and
-// vaults.
+// Finds the parts of an undo that may admit more callers by changing rows that security plugins read:
+// consumers, credentials, groups, CA certificates, keys and vaults.
 import type { Json, Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { ConsumerRow, PluginRow, Unchecked } from '../../model/entity-rows.ts'
-import { type Guards, groupsListed, planGuardsOf, textsIn } from '../declarative/guards/guards.ts'
+import {
+  aclGroupsListed,
+  groupDependenciesOf,
+  lowercaseStringsIn,
+  type SecurityPluginIndex,
+} from '../declarative/guards/guards.ts'
 import { type ChangeOf, rowsOf } from '../declarative/guards/typed-rows.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
 import type { Change } from '../declarative/planning/plan.ts'
@@ -11,148 +16,176 @@ import type { Change } from '../declarative/planning/plan.ts'
 export interface CallerOptions {
   readonly stored: StoredRows
   readonly final: StoredRows
-  readonly now: Guards
-  readonly afterwards: Guards
+  readonly current: SecurityPluginIndex
+  readonly planned: SecurityPluginIndex
   readonly nowMs: number
 }
 
 type Id = Json | undefined
 
 /**
- * Each public method tells the effect of a change as the end of a sentence, or returns undefined if it lets
- * nobody in.
+ * Each public `effectOf…` method describes the effect of a change as a phrase that follows the entity's
+ * label, or returns undefined if the change admits no additional caller.
  */
 export class CallerOpenings {
   readonly #options: CallerOptions
-  /** The name of a guard that can read any row. */
-  readonly #unknown: string | undefined
-  /** The name of a guard that needs no credential to find a consumer. */
-  readonly #finder: string | undefined
+  /** The name of a plugin with an unknown role, which may read any row. */
+  readonly #unknownRolePlugin: string | undefined
+  /** The name of a plugin that can identify a consumer without a credential. */
+  readonly #consumerFinderPlugin: string | undefined
   /**
-   * Maps each string in a guard's settings, in lower case, to the name of that guard, to find the guards that
-   * name a consumer.
+   * Maps each string in a security plugin's config, in lower case, to that plugin's name. Used to find the
+   * plugins that refer to a consumer.
    */
-  readonly #guardByMention: ReadonlyMap<string, string>
-  readonly #denied: ReadonlySet<Id>
-  /** The consumers that have a guard of their own, or are in a denied group. */
-  readonly #restricted: ReadonlySet<Id>
+  readonly #pluginNameByConfigString: ReadonlyMap<string, string>
+  readonly #deniedAclGroups: ReadonlySet<Id>
+  /** The consumers that have their own security plugin, or are in a denied group. */
+  readonly #restrictedConsumers: ReadonlySet<Id>
   /**
-   * Whether some callers pass where others do not, by an allowed group or by their own settings of a guard.
+   * Whether some callers have more access than others, through an allowed group or their own configuration of
+   * a security plugin.
    */
-  readonly #favoursSomeone: boolean
-  /** The consumers that the settings of guards name, such as `anonymous`. */
-  readonly #standIns: readonly ConsumerRow[]
-  readonly #favoursStandIn: boolean
-  /** The name of a guard that depends on a consumer group, by the id of the group. */
-  readonly #planGuards: ReadonlyMap<Id, string>
+  readonly #hasPrivilegedCallers: boolean
+  /** The consumers that security plugins refer to in their config, such as the `anonymous` consumer. */
+  readonly #fallbackConsumers: readonly ConsumerRow[]
+  readonly #hasPrivilegedFallback: boolean
+  /** Maps a consumer group's id to the name of a security plugin that depends on the group. */
+  readonly #pluginNameByGroup: ReadonlyMap<Id, string>
 
   constructor(options: CallerOptions) {
-    const { stored, final, now, afterwards } = options
-    const { roleOf } = now.roles
-    const nameWith = (role: string) => afterwards.all.find((guard) => roleOf(guard) === role)?.name
-    const identifying = afterwards.all.filter((guard) => roleOf(guard) !== 'refuses')
+    const { stored, final, current, planned: afterwards } = options
+    const { roleOf } = current.roles
+    const nameWith = (role: string) => afterwards.all.find((plugin) => roleOf(plugin) === role)?.name
+    const identifying = afterwards.all.filter((plugin) => roleOf(plugin) !== 'refuses')
     this.#options = options
-    this.#unknown = nameWith('unknown')
-    this.#finder = nameWith('finds-consumers') ?? this.#unknown
-    this.#guardByMention = new Map(
-      identifying.flatMap(({ name, config }) => textsIn(config).map((text) => [text, name])),
+    this.#unknownRolePlugin = nameWith('unknown')
+    this.#consumerFinderPlugin = nameWith('finds-consumers') ?? this.#unknownRolePlugin
+    this.#pluginNameByConfigString = new Map(
+      identifying.flatMap(({ name, config }) => lowercaseStringsIn(config).map((text) => [text, name])),
     )
-    this.#standIns = rowsOf(final, 'consumers').filter((consumer) => this.#guardMentioning(consumer))
+    this.#fallbackConsumers = rowsOf(final, 'consumers').filter((consumer) =>
+      this.#pluginReferringTo(consumer),
+    )
 
-    this.#planGuards = new Map([...planGuardsOf(stored, now), ...planGuardsOf(final, afterwards)])
-    // A plan can favour its members or restrict them.
-    const planned =
+    this.#pluginNameByGroup = new Map([
+      ...groupDependenciesOf(stored, current),
+      ...groupDependenciesOf(final, afterwards),
+    ])
+    // Membership in a consumer group can either grant or restrict access.
+    const groupMemberships =
       stored
         .get('consumer_group_consumers')
-        ?.filter(({ consumer_group }) => this.#planGuards.has(consumer_group)) ?? []
-    const allowed = groupsListed(now, 'allow')
+        ?.filter(({ consumer_group }) => this.#pluginNameByGroup.has(consumer_group)) ?? []
+    const allowed = aclGroupsListed(current, 'allow')
     const membersOf = (groups: ReadonlySet<Id>) =>
       stored.get('acls')?.filter(({ group }) => groups.has(group)) ?? []
-    const own = now.all.filter(({ consumer }) => consumer)
-    const general = new Set(now.all.filter(({ consumer }) => !consumer).map(({ name }) => name))
-    const favoured = ownersOf([
-      ...planned,
+    const consumerScoped = current.all.filter(({ consumer }) => consumer)
+    const general = new Set(current.all.filter(({ consumer }) => !consumer).map(({ name }) => name))
+    const privileged = ownersOf([
+      ...groupMemberships,
       ...membersOf(allowed),
-      ...own.filter(({ name }) => general.has(name)),
+      ...consumerScoped.filter(({ name }) => general.has(name)),
     ])
-    this.#denied = groupsListed(now, 'deny')
-    this.#restricted = ownersOf([...planned, ...own, ...membersOf(this.#denied)])
-    this.#favoursSomeone = allowed.size > 0 || favoured.size > 0
-    this.#favoursStandIn = this.#standIns.some(({ id }) => favoured.has(id))
+    this.#deniedAclGroups = aclGroupsListed(current, 'deny')
+    this.#restrictedConsumers = ownersOf([
+      ...groupMemberships,
+      ...consumerScoped,
+      ...membersOf(this.#deniedAclGroups),
+    ])
+    this.#hasPrivilegedCallers = allowed.size > 0 || privileged.size > 0
+    this.#hasPrivilegedFallback = this.#fallbackConsumers.some(({ id }) => privileged.has(id))
   }
 
   isDenied(group: Id): boolean {
-    return this.#denied.has(group) || this.#planGuards.has(group)
+    return this.#deniedAclGroups.has(group) || this.#pluginNameByGroup.has(group)
   }
 
-  ofConsumer(change: ChangeOf<'consumers'>): string | undefined {
+  effectOfConsumer(change: ChangeOf<'consumers'>): string | undefined {
     const { before, after } = change
-    if (!after) return this.#ofLostName(before?.id)
-    const reader = this.#guardMentioning(after) ?? this.#finder
-    return reader && `${actOf(change)}, and ${reader} may identify callers as this consumer`
+    if (!after) return this.#effectOfLostIdentity(before?.id)
+    const pluginName = this.#pluginReferringTo(after) ?? this.#consumerFinderPlugin
+    return pluginName && `${describeAction(change)}, and ${pluginName} may identify callers as this consumer`
   }
 
-  /** Without its credential, a caller is refused or passes as `anonymous`. */
-  ofCredential(change: Change): string | undefined {
+  /** Without its credential, a caller is either rejected or admitted as the `anonymous` consumer. */
+  effectOfCredential(change: Change): string | undefined {
     const { before, after } = change
-    if (after && !this.#hasExpired(after)) return validity(change)
-    const [standIn] = this.#standIns
-    if (!before || !standIn || !this.#canGain(before.consumer, this.#favoursStandIn)) return undefined
-    return `${after ? 'expires' : 'is deleted'}, and its callers may be admitted as ${standIn.username ?? standIn.id}`
-  }
-
-  /** A mapping of mtls-auth. Without it, the certificate is compared with the names of all consumers. */
-  ofMapping(change: Change): string | undefined {
-    return this.ofCredential(change) ?? this.#ofLostName(change.before?.consumer)
-  }
-
-  /** @param isOwnerDeleted  the changes of the consumer and its credentials then tell the effect */
-  ofGroup(change: Change, isOwnerDeleted: boolean): string | undefined {
-    if (change.after) return validity(change)
-    if (isOwnerDeleted) return undefined
-    if (this.isDenied(change.before?.group)) return 'is deleted, and an acl plugin denies this group'
-    return this.#unknown && `is deleted, and ${this.#unknown} may read it`
+    if (after && !this.#hasExpired(after)) return describeValidity(change)
+    const [fallbackConsumer] = this.#fallbackConsumers
+    if (!before || !fallbackConsumer || !this.#canGainAccess(before.consumer, this.#hasPrivilegedFallback))
+      return undefined
+    return `${after ? 'expires' : 'is deleted'}, and its callers may be admitted as ${fallbackConsumer.username ?? fallbackConsumer.id}`
   }
 
   /**
-   * A consumer group or a membership.
-   * @param isOwnerDeleted  as for `ofGroup`
+   * For an mtls-auth credential, which maps a certificate to a consumer. Without it, the certificate is
+   * matched against the names of all consumers.
    */
-  ofPlan(change: Change, isOwnerDeleted: boolean): string | undefined {
+  effectOfMtlsMapping(change: Change): string | undefined {
+    return this.effectOfCredential(change) ?? this.#effectOfLostIdentity(change.before?.consumer)
+  }
+
+  /**
+   * @param isOwnerDeleted  true if the consumer is deleted too; the changes to it and its credentials then
+   *   cover the effect
+   */
+  effectOfAclGroup(change: Change, isOwnerDeleted: boolean): string | undefined {
+    if (change.after) return describeValidity(change)
+    if (isOwnerDeleted) return undefined
+    if (this.isDenied(change.before?.group)) return 'is deleted, and an acl plugin denies this group'
+    return this.#unknownRolePlugin && `is deleted, and ${this.#unknownRolePlugin} may read it`
+  }
+
+  /**
+   * For a consumer group or a membership in one.
+   * @param isOwnerDeleted  as for `effectOfAclGroup`
+   */
+  effectOfConsumerGroup(change: Change, isOwnerDeleted: boolean): string | undefined {
     const { before, after } = change
     if (isOwnerDeleted && !after) return undefined
-    const guards = [before, after].map((row) => this.#planGuards.get(row?.consumer_group ?? row?.id))
-    const reader = guards.find(Boolean) ?? this.#unknown
-    return reader && `${actOf(change)}, and ${reader} may depend on the group`
+    const pluginNames = [before, after].map((row) =>
+      this.#pluginNameByGroup.get(row?.consumer_group ?? row?.id),
+    )
+    const pluginName = pluginNames.find(Boolean) ?? this.#unknownRolePlugin
+    return pluginName && `${describeAction(change)}, and ${pluginName} may depend on the group`
   }
 
-  /** An authority, a key or a set of keys. */
-  ofTrusted(change: Change): string | undefined {
-    const reader = this.#guardMentioning((change.before ?? change.after) as Row) ?? this.#unknown
-    return reader && `${actOf(change)}, and ${reader} may read it`
+  /** For a CA certificate, a key or a key set. */
+  effectOfTrustMaterial(change: Change): string | undefined {
+    const pluginName =
+      this.#pluginReferringTo((change.before ?? change.after) as Row) ?? this.#unknownRolePlugin
+    return pluginName && `${describeAction(change)}, and ${pluginName} may read it`
   }
 
-  /** A limit with `fault_tolerant` lets requests pass if it lacks a secret. */
-  ofVault({ before, after }: Change): string | undefined {
+  /**
+   * Deleting a vault matters because a rate limit with `fault_tolerant` lets requests through if its secret
+   * is missing.
+   */
+  effectOfVault({ before, after }: Change): string | undefined {
     if (after) return 'reverts to its previous secrets'
     const isReference = (text: string) => text.includes(`vault://${before?.prefix}/`)
-    const reader = this.#options.afterwards.all.find(({ config }) => textsIn(config).some(isReference))
-    return reader && `is deleted, and ${reader.name} refers to it`
+    const pluginName = this.#options.planned.all.find(({ config }) =>
+      lowercaseStringsIn(config).some(isReference),
+    )
+    return pluginName && `is deleted, and ${pluginName.name} refers to it`
   }
 
-  #ofLostName(consumer: Id): string | undefined {
-    if (!this.#finder || !this.#canGain(consumer, this.#favoursSomeone)) return undefined
-    return `is deleted, and ${this.#finder} may identify its callers as someone else`
+  #effectOfLostIdentity(consumer: Id): string | undefined {
+    if (!this.#consumerFinderPlugin || !this.#canGainAccess(consumer, this.#hasPrivilegedCallers))
+      return undefined
+    return `is deleted, and ${this.#consumerFinderPlugin} may identify its callers as someone else`
   }
 
-  /** Whether the callers of a consumer can pass more guards as someone else. */
-  #canGain(consumer: Id, isOtherFavoured: boolean): boolean {
-    return isOtherFavoured || this.#restricted.has(consumer) || this.#unknown !== undefined
+  /** Whether a consumer's callers could gain access by being identified as another consumer. */
+  #canGainAccess(consumer: Id, isOtherPrivileged: boolean): boolean {
+    return (
+      isOtherPrivileged || this.#restrictedConsumers.has(consumer) || this.#unknownRolePlugin !== undefined
+    )
   }
 
-  #guardMentioning({ id, username }: Unchecked<ConsumerRow>): string | undefined {
-    return textsIn([id ?? null, username ?? null])
-      .map((text) => this.#guardByMention.get(text))
+  #pluginReferringTo({ id, username }: Unchecked<ConsumerRow>): string | undefined {
+    return lowercaseStringsIn([id ?? null, username ?? null])
+      .map((text) => this.#pluginNameByConfigString.get(text))
       .find(Boolean)
   }
 
@@ -161,13 +194,13 @@ export class CallerOpenings {
   }
 }
 
-/** `comes back`, `is deleted` or `gets its former key` */
-export function actOf({ before, after, fields }: Change): string {
+/** Returns `is restored`, `is deleted`, or e.g. `reverts to its previous key`. */
+export function describeAction({ before, after, fields }: Change): string {
   if (!after) return 'is deleted'
   return before ? `reverts to its previous ${joinWithAnd(fields)}` : 'is restored'
 }
 
-function validity({ before, fields }: Change): string {
+function describeValidity({ before, fields }: Change): string {
   return before ? `is valid with its previous ${joinWithAnd(fields)}` : 'is valid again'
 }
 

@@ -12,20 +12,20 @@ import { type ChangeSearch, type FoundChange, searchChanges } from './change-sea
 import { PastUnknown } from './errors.ts'
 import { describeEnds, findPosition } from './moment.ts'
 import { reportSteps } from './row-reports.ts'
-import { entityCalled, findSubject, type HistorySources } from './subject.ts'
+import { findSubject, type HistorySources, parseEntityType } from './subject.ts'
 
 export interface HistoryRequest extends Pick<ChangeSearch, 'size' | 'slice' | 'actor' | 'actors' | 'tags'> {
   readonly subject: { readonly kind: string; readonly name: string } | undefined
-  /** Only the changes of this row, without those of its parts. The id may have any form. */
+  /** Only the changes of this row, without those of its children. The id may have any form. */
   readonly row?: { readonly kind: string; readonly id: string } | undefined
   /** Only the change that has an event at this position. */
   readonly change: Position | undefined
-  /** Only changes after it. */
+  /** Only changes after this change number or time. */
   readonly since: Moment | undefined
   readonly until: Moment | undefined
-  /** Whether sessions, tokens, sign-ins and other writes of plugins and of the expiry count. */
+  /** Whether to include sessions, tokens, sign-ins and other writes caused by plugins or by expiration. */
   readonly showsAll: boolean
-  /** Whether the activations of the keyring count. Default: true. */
+  /** Whether to include keyring activations. Default: true. */
   readonly showsActivations?: boolean
 }
 
@@ -35,7 +35,7 @@ export async function readHistory(sources: HistorySources, request: HistoryReque
   const showsAll = request.showsAll || request.change !== undefined
   const known = [...sources.model.entities.values(), ...(sources.showsUsers ? [users] : [])]
   const entities = row
-    ? [known.find(({ name }) => name === row.kind) ?? entityCalled(sources.model, row.kind)]
+    ? [known.find(({ name }) => name === row.kind) ?? parseEntityType(sources.model, row.kind)]
     : known.filter(({ isIssued }) => showsAll || !isIssued)
   const byTable = new Map(entities.map((entity) => [tableOf(entity).name, entity]))
   const { changes, until } = await searchChanges(sources.changeLog, {
@@ -60,11 +60,11 @@ async function rangeOf(
     if (!found) throw new PastUnknown(`the log does not contain change ${change}: ${describeEnds(ends)}`)
     return { after: found.first - 1, until: found.position }
   }
-  const within = async (moment: Moment) =>
+  const clampToLog = async (moment: Moment) =>
     (await findPosition(changeLog, moment, ends)) ?? (Number(moment) > ends.head ? ends.head : ends.oldest)
   return {
-    after: since === undefined ? ends.oldest : await within(since),
-    until: until === undefined ? ends.head : await within(until),
+    after: since === undefined ? ends.oldest : await clampToLog(since),
+    until: until === undefined ? ends.head : await clampToLog(until),
   }
 }
 
@@ -78,8 +78,10 @@ async function toEntries(
   const reports = await reportSteps(sources, steps)
   return changes.map(({ position, first, atMs, actor, message, rows, events }) => {
     const at = new Date(atMs).toISOString()
-    const told = events.some(isActivation) ? events.map(reportActivation) : reports.splice(0, events.length)
-    return { position, first, at, actor, message, rows, changes: told }
+    const reported = events.some(isActivation)
+      ? events.map(reportActivation)
+      : reports.splice(0, events.length)
+    return { position, first, at, actor, message, rows, changes: reported }
   })
 }
 

@@ -1,5 +1,5 @@
-// Reads the log as changes. A change is one transaction, and people name it by the position of its last
-// event.
+// Reads the event log as a sequence of changes. A change is one transaction, and its change number is the
+// position (sequence number) of its last event.
 
 import { type RawBuilder, sql } from 'kysely'
 import { findSealed, whyUndecryptable } from '../../base/sealed-row.ts'
@@ -22,8 +22,8 @@ export interface ChangeHead {
   readonly message: string | null
 }
 
-export interface WholeChange extends ChangeHead {
-  /** With their secrets. */
+export interface ChangeWithEvents extends ChangeHead {
+  /** The events contain unmasked secrets. */
   readonly events: readonly LoggedChange[]
 }
 
@@ -35,8 +35,8 @@ export interface LogEnds {
   readonly head: Position
 }
 
-/** Events per statement. They have about a megabyte, and take some 10 ms to parse. */
-const eventsAtOnce = 2000
+/** Events per SQL statement. A batch is about a megabyte, and takes about 10 ms to parse. */
+const eventBatchSize = 2000
 
 /** The columns of a `LogEvent`. */
 export const eventColumns = sql`position, first, encode(digest, 'hex') as digest, body`
@@ -49,16 +49,16 @@ export class ChangeLog {
   readonly #database: Database
   readonly #retention: Retention | undefined
 
-  /** @param retention  lets `reach` name a limit */
+  /** @param retention  lets `reach` report which retention setting limits the log */
   constructor(database: Database, retention?: Retention) {
     this.#database = database
     this.#retention = retention
   }
 
   /**
-   * Pruning by number leaves at least that many events. Pruning by age leaves an oldest event of nearly that
-   * age, unless the log was quiet. A log that shows neither was cut by hand, or by a limit that has been
-   * raised since.
+   * Returns how far back the log goes, and which retention setting limits it. Pruning by count leaves at
+   * least that many events. Pruning by age leaves an oldest event of nearly that age, unless there were few
+   * writes. If neither applies, the log was truncated by hand, or by a limit that has since been raised.
    */
   async reach(): Promise<LogReach> {
     const { oldest, oldestAtMs, head } = await this.ends()
@@ -72,7 +72,7 @@ export class ChangeLog {
   }
 
   async ends(): Promise<LogEnds> {
-    // A very large transaction is pruned in parts, and the rest of it is of no use.
+    // A very large transaction is pruned in parts, so skip its remaining events, which are useless alone.
     const [ends] = await this.select<LogEnds>(sql`
       select case when position = first then greatest(position - 1, 0) else ${lastOfEvent} end as oldest,
         (extract(epoch from at) * 1000)::bigint as "oldestAtMs", (select max(position) from events) as head
@@ -106,16 +106,16 @@ export class ChangeLog {
    * positions show.
    */
   async *events(after: Position, until: Position): AsyncGenerator<LoggedChange> {
-    for (let start = after; start < until; start += eventsAtOnce) {
+    for (let start = after; start < until; start += eventBatchSize) {
       const rows = await this.select<LogEvent>(sql`
         select ${eventColumns} from events
-        where position > ${start} and position <= ${Math.min(start + eventsAtOnce, until)} order by position`)
+        where position > ${start} and position <= ${Math.min(start + eventBatchSize, until)} order by position`)
       yield* rows.map(this.parse)
     }
   }
 
   /** Returns the changes above `after` and up to `until`, oldest first. Both must be the ends of changes. */
-  async read(after: Position, until: Position): Promise<WholeChange[]> {
+  async read(after: Position, until: Position): Promise<ChangeWithEvents[]> {
     const all: LoggedChange[] = []
     for await (const event of this.events(after, until)) all.push(event)
     return transactionsOf(all).map((events) => {
@@ -126,46 +126,50 @@ export class ChangeLog {
 
   readonly parse = (event: LogEvent): LoggedChange => toLoggedChange(event, this.#database.keyring)
 
-  /** Returns why an image of the event is still sealed, as a clause; undefined if both are open. */
-  findUnopened({ position, old, new: row }: LoggedChange): string | undefined {
+  /**
+   * Returns a phrase that explains why the event's old or new row could not be decrypted, or undefined if
+   * both were.
+   */
+  findUndecryptable({ position, old, new: row }: LoggedChange): string | undefined {
     const { keyring } = this.#database
     const sealed = findSealed(old ?? {}) ?? findSealed(row ?? {})
-    // Without a keyring, a text may look sealed by chance.
+    // Without a keyring, a plain string may happen to look encrypted.
     if (keyring.isEmpty && sealed?.keyId === undefined) return undefined
     return sealed && `${sealed.column} of event ${position} ${whyUndecryptable(keyring, sealed)}`
   }
 
   async select<Row>(query: RawBuilder<unknown>): Promise<Row[]> {
-    return (await query.execute(this.#database.primary).catch(this.#explain)).rows as Row[]
+    return (await query.execute(this.#database.primary).catch(this.#translateTimeout)).rows as Row[]
   }
 
   /**
-   * For index scans that may yield many events. With less memory, Postgres would remember only their pages,
-   * and parse all bodies there again. It would also compile the query, which takes longer than running it.
+   * Like `select`, for index scans that may yield many events. Raises `work_mem`, or Postgres would use a
+   * lossy bitmap and parse every event body on the matching pages again. Turns off JIT, because compiling the
+   * query takes longer than running it.
    */
   selectMany<Row>(query: RawBuilder<unknown>): Promise<Row[]> {
     const selected = this.#database.primary.transaction().execute(async (trx) => {
       await sql`select set_config('work_mem', '64MB', true), set_config('jit', 'off', true)`.execute(trx)
       return (await query.execute(trx)).rows as Row[]
     })
-    return selected.catch(this.#explain)
+    return selected.catch(this.#translateTimeout)
   }
 
-  readonly #explain = async (error: unknown): Promise<never> => {
+  readonly #translateTimeout = async (error: unknown): Promise<never> => {
     const isTimeout = error instanceof DatastoreError && error.sqlState === queryCanceled
     throw isTimeout && (await lacksLogIndex(this.#database.primary)) ? new LogNotIndexed(error) : error
   }
 }
 
-/** @param event  the first one of its transaction, since the others lack the message */
+/** @param event  the first event of its transaction, since only that one has the message */
 export function headOf(event: LoggedChange, last: Position): ChangeHead {
   const { first, at: atMs, actor = null, message = null } = event
   return { first, position: last, atMs, actor, message }
 }
 
 /**
- * Selects the position of the last event `probe` that meets a condition, which all earlier events meet.
- * Positions have no gaps, so a binary search needs no further index.
+ * Selects the position of the last event `probe` that meets a condition. The condition must also hold for all
+ * earlier events. Positions have no gaps, so a binary search needs no further index.
  */
 function lastWhere(condition: RawBuilder<unknown>): RawBuilder<Position> {
   return sql`(

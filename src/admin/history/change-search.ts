@@ -1,5 +1,5 @@
-// Finds changes in the log, newest first. The index of migrations/datastore/0003_history.ts finds the events
-// about a row.
+// Finds changes (transactions) in the event log, newest first. The events about a given row are found through
+// the index from migrations/datastore/0003_history.ts.
 import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../../base/stamp.ts'
 import type { LogEvent } from '../../event-log/event.ts'
@@ -7,24 +7,27 @@ import { type LoggedChange, pageLimits } from '../../event-log/event-pages.ts'
 import { type ChangeHead, type ChangeLog, eventColumns, headOf, lastOfEvent } from './change-log.ts'
 
 export interface ChangeSearch {
-  /** Both are the ends of changes. The search begins at `until`, and ends above `after`. */
+  /**
+   * The search runs backwards from `until` and stops above `after`. Both must be the last position of a
+   * change.
+   */
   readonly after: Position
   readonly until: Position
-  /** Limit of changes. */
+  /** The maximum number of changes to return. */
   readonly size: number
-  /** The matching events of each change that are returned. */
+  /** Which of each change's matching events to return. */
   readonly slice: { readonly skipped: number; readonly size: number }
   readonly tables: readonly string[]
-  /** Whether the activations of the keyring match, besides the events of `tables`. */
+  /** Whether keyring activations match, besides the events of `tables`. */
   readonly showsActivations?: boolean
   /** An event must be about one of these rows, or about a row that belongs to one. */
   readonly ids: readonly string[] | undefined
   /**
-   * An event must be about this very row. `ids` is not enough for that, since the index also has names and
+   * An event must be about exactly this row. `ids` is not enough for that, since the index also has names and
    * owners.
    */
   readonly rowId?: string | undefined
-  /** A part of the actor, in any letter case. */
+  /** A substring of the actor's name, case-insensitive. */
   readonly actor: string | undefined
   /** The actor must be exactly one of these. */
   readonly actors?: readonly string[] | undefined
@@ -41,12 +44,12 @@ export interface FoundChange extends ChangeHead {
 
 export interface FoundChanges {
   readonly changes: readonly FoundChange[]
-  /** Where the search would go on; null if it has reached `after`. */
+  /** The position at which to continue the search, or null if it has reached `after`. */
   readonly until: Position | null
 }
 
 export interface TableEvent extends LoggedChange {
-  /** The position by which people name its change. */
+  /** The change number: the position of the last event in this event's transaction. */
   readonly change: Position
 }
 
@@ -59,17 +62,17 @@ interface Match {
 }
 
 /**
- * Most pages are full after the first window. Each further one is wider, so that five of them cover 60
- * million events.
+ * The search scans windows of positions. Most pages are full after the first window. Each later window is
+ * wider, so that five of them cover 60 million events.
  */
 const firstWindow = 1000
 const windowGrowth = 16
 const narrowWindowMax = 50_000
 
 /** Events per statement of `readTables`. All of them can belong to the tables. */
-const scannedAtOnce = 5000
+const scanBatchSize = 5000
 
-/** The index has the subjects of deletions a second time, hashed with it. */
+/** The index stores the subjects (ids and names) of deletions a second time, hashed with this seed. */
 const deletionSeed = 1
 
 /** Without `ids`, one search reads about `searchedMax` events at most. */
@@ -108,7 +111,7 @@ async function readMatches(log: ChangeLog, matches: readonly Match[]): Promise<F
   const byPosition = new Map(rows.map((row) => [row.position, row]))
   return matches.flatMap(({ first, rows, positions }) => {
     const start = byPosition.get(first)
-    // The change was pruned in between.
+    // The change was pruned between the two queries.
     if (!start) return []
     const events = positions.map((position) => log.parse(byPosition.get(position) as LogEvent))
     return [{ ...headOf(log.parse(start), start.last), rows, events }]
@@ -126,7 +129,7 @@ export async function findDeletions(
 ): Promise<LoggedChange[]> {
   const rows = await log.select<LogEvent>(sql`
     select ${eventColumns} from events
-    where ${isAbout(subjects, deletionSeed)} and ${member('entity')} = ${table}`)
+    where ${isAbout(subjects, deletionSeed)} and ${eventProperty('entity')} = ${table}`)
   return rows.map(log.parse).sort((one, other) => one.position - other.position)
 }
 
@@ -146,7 +149,7 @@ export async function findNewest(
       { after: until - width, until },
       (condition) => sql`
       select ${eventColumns} from (
-        select * from events where ${condition} and ${member('entity')} = ${table} order by position desc offset 0
+        select * from events where ${condition} and ${eventProperty('entity')} = ${table} order by position desc offset 0
       ) sorted
       where ${value} in (body::jsonb -> 'old' ->> ${column}, body::jsonb -> 'new' ->> ${column}) limit 1`,
     )
@@ -155,14 +158,14 @@ export async function findNewest(
   return undefined
 }
 
-/** Returns the actors of the whole log that have `part` in their name, in any letter case. */
+/** Returns the actors of the entire log whose name contains `part`, case-insensitive. */
 export async function listActors(log: ChangeLog, part: string): Promise<string[]> {
   const { oldest, head } = await log.ends()
   const actors = new Set<string>()
   for (let after = oldest; after < head; after += pageLimits.searchedMax) {
     const window = { after, until: after + pageLimits.searchedMax }
     const rows = await log.select<{ actor: string }>(sql`
-      select distinct ${member('actor')} as actor from events
+      select distinct ${eventProperty('actor')} as actor from events
       where ${isWithin(window)} and position = first and ${hasInActor(part)}`)
     for (const { actor } of rows) actors.add(actor)
   }
@@ -180,14 +183,14 @@ export async function readTables(
   consumers?: readonly string[],
 ): Promise<TableEvent[]> {
   const owner = sql`coalesce(body::jsonb #>> '{old,consumer}', body::jsonb #>> '{new,id}')`
-  const isOfTables = sql`${member('entity')} = any(${tables}::text[])`
+  const isOfTables = sql`${eventProperty('entity')} = any(${tables}::text[])`
   // The `case` keeps Postgres from parsing the events of other tables.
   const isWanted = consumers
     ? sql`case when ${isOfTables} then ${owner} in (select unnest(${consumers}::text[])) end`
     : isOfTables
   const events: TableEvent[] = []
-  for (let start = after; start < until; start += scannedAtOnce) {
-    const window = { after: start, until: Math.min(until, start + scannedAtOnce) }
+  for (let start = after; start < until; start += scanBatchSize) {
+    const window = { after: start, until: Math.min(until, start + scanBatchSize) }
     const rows = await log.select<LogEvent & { last: Position }>(sql`
       with found as (
         select * from events where ${isWithin(window)} and ${isWanted}
@@ -201,9 +204,9 @@ export async function readTables(
 }
 
 /**
- * Runs a query with the condition for the events of a window that are about one of `subjects`. Postgres
- * combines the index of the positions with that of the subjects, which pays in a narrow window alone. The sum
- * hides the former from it.
+ * Runs a query with the condition that selects a window's events about one of `subjects`. Postgres combines
+ * the position index with the subject index, which only pays off for a narrow window. For a wide one,
+ * `position + 0` prevents use of the position index.
  */
 function selectAbout<Row>(
   log: ChangeLog,
@@ -235,19 +238,19 @@ function conditionOf({
   const idOf = (image: string) => sql`body::jsonb -> ${image} ->> 'id'`
   const isActivation = showsActivations ? sql`body::jsonb -> 'new' -> 'key' is not null` : sql`false`
   const conditions = [
-    sql`${member('entity')} = any(${[...tables, 'log']}::text[])`,
-    sql`case when ${member('entity')} = 'log' then ${isActivation} else true end`,
-    sql`${member('actor')} <> all(${hiddenActors}::text[])`,
+    sql`${eventProperty('entity')} = any(${[...tables, 'log']}::text[])`,
+    sql`case when ${eventProperty('entity')} = 'log' then ${isActivation} else true end`,
+    sql`${eventProperty('actor')} <> all(${hiddenActors}::text[])`,
     ...(rowId === undefined ? [] : [sql`${rowId} in (${idOf('old')}, ${idOf('new')})`]),
     ...(actor === undefined ? [] : [hasInActor(actor)]),
-    ...(actors === undefined ? [] : [sql`${member('actor')} = any(${actors}::text[])`]),
+    ...(actors === undefined ? [] : [sql`${eventProperty('actor')} = any(${actors}::text[])`]),
     ...(tags.length > 0 ? [sql`(${hasTags('old')} or ${hasTags('new')})`] : []),
   ]
   return sql.join(conditions, sql` and `)
 }
 
 function hasInActor(part: string): RawBuilder<unknown> {
-  return sql`strpos(lower(${member('actor')}), lower(${part})) > 0`
+  return sql`strpos(lower(${eventProperty('actor')}), lower(${part})) > 0`
 }
 
 function isAbout(subjects: readonly string[], seed = 0): RawBuilder<unknown> {
@@ -255,10 +258,10 @@ function isAbout(subjects: readonly string[], seed = 0): RawBuilder<unknown> {
 }
 
 /**
- * Selects a text member of an event, or '' for null, and parses nothing else of the event. These members
- * follow the row images, so the last occurrence of a name is the event's own.
+ * Selects a string property of an event, or '' for null, without parsing the rest of its JSON. These
+ * properties come after the old and new rows, so the last occurrence of the name is the event's own.
  */
-function member(name: 'actor' | 'entity'): RawBuilder<unknown> {
+function eventProperty(name: 'actor' | 'entity'): RawBuilder<unknown> {
   const rest = sql`split_part(body, ${sql.lit(`"${name}": `)}, -1)`
   // The name of a table has no character that JSON escapes, while a person's name can have any.
   if (name === 'entity') return sql`split_part(${rest}, '"', 2)`

@@ -1,6 +1,6 @@
-// Finds the changes that people mean by `troop undo route orders` or `troop undo --since 10m --by deck`. The
-// history chooses them, so `troop history` with the same words shows them. It may show more authors: see
-// authors.ts.
+// Resolves arguments such as `troop undo route orders` or `troop undo --since 10m --by deck` to a set of
+// changes. It uses the history search, so `troop history` with the same arguments shows the same changes,
+// although it may match more authors (see authors.ts).
 import { codeOf, describeError } from '../../base/errors.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -10,9 +10,9 @@ import { type AuthorSources, findAuthors } from './authors.ts'
 import { type HistoryRequest, readHistory } from './change-history.ts'
 import { describeEnds, findPosition } from './moment.ts'
 import type { HistorySources } from './subject.ts'
-import { eventsMax, impossible } from './undo-planner.ts'
+import { maxUndoEvents, undoImpossibleError } from './undo-planner.ts'
 
-const everything: HistoryRequest = {
+const unfilteredRequest: HistoryRequest = {
   subject: undefined,
   change: undefined,
   since: undefined,
@@ -25,7 +25,7 @@ const everything: HistoryRequest = {
   showsActivations: false,
 }
 
-/** Returns the changes that a request names, or why there are none. */
+/** Returns the changes that a request selects, or an error if there are none. */
 export async function chooseChanges(
   sources: HistorySources & AuthorSources,
   request: UndoRequest,
@@ -38,7 +38,7 @@ export async function chooseChanges(
   const [first, last] = await Promise.all(
     [position, range.until].map((end) => sources.changeLog.changeAt(end)),
   )
-  // The planner says why the log lacks a change.
+  // Leave it to the undo planner to report why the log lacks a change.
   if (!first || !last) return { ...range, only: [] }
   return findMatching(sources, { since: first.first - 1, until, actor, tags })
 }
@@ -50,10 +50,13 @@ async function findLastChange(
   name: string,
 ): Promise<UndoRange | ReportedError> {
   try {
-    const [last] = (await readHistory(sources, { ...everything, size: 1, subject: { kind, name } })).data
-    return last ? { position: last.position } : impossible(`the log contains no changes to ${kind} ${name}`)
+    const [last] = (await readHistory(sources, { ...unfilteredRequest, size: 1, subject: { kind, name } }))
+      .data
+    return last
+      ? { position: last.position }
+      : undoImpossibleError(`the log contains no changes to ${kind} ${name}`)
   } catch (error) {
-    if (codeOf(error) === 'subject-unknown') return impossible(describeError(error))
+    if (codeOf(error) === 'subject-unknown') return undoImpossibleError(describeError(error))
     throw error
   }
 }
@@ -68,15 +71,15 @@ async function findMatching(
   const actor = actors ? undefined : filters.actor
   const only: Position[] = []
   let until: Moment | null | undefined = filters.until
-  // The planner refuses a range of more changes.
-  while (until !== null && only.length <= eventsMax) {
-    const page = await readHistory(sources, { ...everything, ...filters, actor, actors, until })
+  // Stop at `maxUndoEvents`, since the undo planner rejects larger ranges.
+  while (until !== null && only.length <= maxUndoEvents) {
+    const page = await readHistory(sources, { ...unfilteredRequest, ...filters, actor, actors, until })
     only.push(...page.data.map(({ position }) => position))
     until = page.until
   }
   const [newest, oldest] = [only[0], only.at(-1)]
   if (newest !== undefined && oldest !== undefined) return { position: oldest, until: newest, only }
-  return impossible(
+  return undoImpossibleError(
     'the log contains no matching configuration changes',
     actors
       ? `Only changes by ${joinWithAnd(actors)} are included, because the name matches exactly.`
@@ -84,10 +87,13 @@ async function findMatching(
   )
 }
 
-/** The history shows as much as the log still has, but an undo must not take back half of what was meant. */
+/**
+ * Returns an error if `since` lies before the start of the log. The history just shows what is left, but an
+ * undo must not revert only part of the requested range.
+ */
 async function findPruned({ changeLog }: HistorySources, since: Moment): Promise<ReportedError | undefined> {
   const ends = await changeLog.ends()
   const isKept = ends.oldest === 0 || Number(since) > ends.head
   if (isKept || (await findPosition(changeLog, since, ends)) !== undefined) return undefined
-  return impossible(`the log does not go back to ${since}: ${describeEnds(ends)}`)
+  return undoImpossibleError(`the log does not go back to ${since}: ${describeEnds(ends)}`)
 }

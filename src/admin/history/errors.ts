@@ -1,7 +1,7 @@
-// Errors of looking back.
+// Errors from reading the change history.
 import { TroopError } from '../../base/errors.ts'
 
-/** The log cannot tell how the configuration was at a position or a time. */
+/** The configuration at a change number or time cannot be reconstructed from the log. */
 export class PastUnknown extends TroopError {
   constructor(message: string) {
     super('past-unknown', message, { expose: true })
@@ -15,7 +15,7 @@ export class SubjectUnknown extends TroopError {
   }
 }
 
-/** A search has run out of time, since it had to read the whole log. */
+/** A search timed out because the index is missing and it had to read the entire log. */
 export class LogNotIndexed extends TroopError {
   constructor(cause: unknown) {
     const message =

@@ -1,5 +1,5 @@
-// Compares the events of some changes with the stored rows: which writes take the changes back, and which
-// rows prevent it. Nothing here reads or writes.
+// Computes the inverse of some logged changes by comparing their events with the stored rows: the writes that
+// revert the changes, and the rows that block this. Does no I/O.
 import type { Row } from '../../base/json.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import type { Entity } from '../../model/schema.ts'
@@ -11,19 +11,19 @@ import { RowLabels } from '../declarative/planning/row-labels.ts'
 
 export interface InverseOptions {
   readonly entities: ReadonlyMap<string, Entity>
-  /** In the order of the log. Events of tables that are no configuration are ignored. */
+  /** In the order of the log. Events of tables that are not part of the configuration are ignored. */
   readonly events: readonly RowChange[]
   readonly stored: StoredRows
   readonly nowMs: number
 }
 
-/** A row that a later change has left in the way of the undo. */
-export interface Obstacle {
+/** A row that blocks the undo because of a later change. */
+export interface UndoBlocker {
   readonly entity: Entity
   readonly id: string
   /** Undefined if neither the stored rows nor the events have the row. */
   readonly label?: string
-  /** Why the row is in the way. Undefined if the undo would have to write the row itself. */
+  /** Why the row blocks the undo. Undefined if it is a row that the undo itself would write. */
   readonly reason?: string
 }
 
@@ -32,20 +32,21 @@ export interface Inverse {
   readonly changes: readonly Change[]
   /** Rows that are already as they were before the events. */
   readonly kept: number
-  readonly obstacles: readonly Obstacle[]
-  /** The rows that the gateway has afterwards. */
+  readonly blockers: readonly UndoBlocker[]
+  /** The rows that the gateway has after the undo. */
   readonly final: StoredRows
-  /** Knows the stored rows and the rows of the events. */
+  /** Labels for both the stored rows and the rows in the events. */
   readonly labels: RowLabels
 }
 
-/** A row before the first event and after the last one. An image is undefined if the row did not exist. */
-interface Images {
-  readonly former: Row | undefined
-  readonly left: Row | undefined
-  /**
-   * True if another change has written the row between two of the events. The undo would take that back, too.
-   */
+/**
+ * The versions of a row before the first event (`original`) and after the last one (`latest`). A version is
+ * undefined if the row did not exist.
+ */
+interface RowVersions {
+  readonly original: Row | undefined
+  readonly latest: Row | undefined
+  /** True if another change has written the row between two of the events. The undo would revert that too. */
   readonly isInterrupted: boolean
 }
 
@@ -62,7 +63,7 @@ class Inverter {
   /** By kind. */
   readonly #final = new Map<string, RowsById>()
   readonly #changes: Change[] = []
-  readonly #obstacles: Obstacle[] = []
+  readonly #blockers: UndoBlocker[] = []
   #kept = 0
 
   constructor(options: InverseOptions) {
@@ -78,15 +79,16 @@ class Inverter {
   invert(): Inverse {
     const kinds = configuredKinds(this.#options.entities)
     for (const kind of kinds) this.#invertKind(kind)
-    // A row that cannot be written would make the rows around it look wrong, too.
-    if (this.#obstacles.length === 0) {
-      for (const kind of kinds) this.#findTakenValues(kind)
-      this.#findLostReferences()
+    // Run these checks only if nothing is blocked yet, since a row that cannot be written would make related
+    // rows look wrong too.
+    if (this.#blockers.length === 0) {
+      for (const kind of kinds) this.#findUniqueConflicts(kind)
+      this.#findBrokenReferences()
     }
     return {
       changes: this.#changes,
       kept: this.#kept,
-      obstacles: this.#obstacles,
+      blockers: this.#blockers,
       final: new Map([...this.#final].map(([kind, rows]) => [kind, [...rows.values()]])),
       labels: this.#labels,
     }
@@ -97,31 +99,31 @@ class Inverter {
     const entity = this.#entity(kind)
     const rows: RowsById = new Map(this.#options.stored.get(kind)?.map((row) => [row.id as string, row]))
     this.#final.set(kind, rows)
-    for (const [id, { former, left, isInterrupted }] of imagesOf(entity, this.#eventsOf(kind))) {
-      if (isSameRow(entity, former, left)) continue
+    for (const [id, { original, latest, isInterrupted }] of versionsOf(entity, this.#eventsOf(kind))) {
+      if (isSameRow(entity, original, latest)) continue
       const current = rows.get(id)
-      if (isSameRow(entity, current, former)) this.#kept++
-      else if (isInterrupted || !isSameRow(entity, current, left))
-        this.#block(kind, (current ?? left ?? former) as Row)
+      if (isSameRow(entity, current, original)) this.#kept++
+      else if (isInterrupted || !isSameRow(entity, current, latest))
+        this.#block(kind, (current ?? latest ?? original) as Row)
       else {
-        this.#changes.push(this.#change(kind, current, former))
-        if (former) rows.set(id, former)
+        this.#changes.push(this.#change(kind, current, original))
+        if (original) rows.set(id, original)
         else rows.delete(id)
       }
     }
   }
 
-  #change(kind: string, before: Row | undefined, former: Row | undefined): Change {
-    const label = this.#labels.of(kind, (before ?? former) as Row)
-    if (!before) return { action: 'create', kind, label, after: former as Row, fields: [] }
-    if (!former) return { action: 'delete', kind, label, before, fields: [] }
+  #change(kind: string, before: Row | undefined, original: Row | undefined): Change {
+    const label = this.#labels.of(kind, (before ?? original) as Row)
+    if (!before) return { action: 'create', kind, label, after: original as Row, fields: [] }
+    if (!original) return { action: 'delete', kind, label, before, fields: [] }
     const updated_at = Math.max(Math.floor(this.#options.nowMs / 1000), Number(before.updated_at ?? 0))
-    const after = 'updated_at' in former ? { ...former, updated_at } : former
+    const after = 'updated_at' in original ? { ...original, updated_at } : original
     const fields = differingFields(this.#entity(kind), before, after)
     return { action: 'update', kind, label, before, after, fields }
   }
 
-  #findTakenValues(kind: string): void {
+  #findUniqueConflicts(kind: string): void {
     const written = this.#changes.filter((change) => change.kind === kind && change.after)
     if (written.length === 0) return
     for (const fields of uniqueKeys(this.#entity(kind))) {
@@ -138,10 +140,10 @@ class Inverter {
   }
 
   /**
-   * Postgres would refuse some of these, but it would delete newer plugins and credentials along with their
-   * owner.
+   * Finds references that the undo would break. Postgres would reject some of them, but it would silently
+   * delete newer plugins and credentials along with their owner.
    */
-  #findLostReferences(): void {
+  #findBrokenReferences(): void {
     const deletions = this.#changes.filter(({ after }) => !after)
     const deleted = new Map(deletions.map(({ kind, before, label }) => [`${kind} ${before?.id}`, label]))
     const written = new Set(this.#changes.map(({ kind, after }) => `${kind} ${after?.id}`))
@@ -151,7 +153,7 @@ class Inverter {
         if (label) this.#block(kind, row, `it depends on ${label}, which the undo would delete`)
         else if (written.has(`${kind} ${row.id}`)) {
           const reason = `the previous ${this.#labels.of(kind, row)} depends on it`
-          this.#obstacles.push({ entity: this.#entity(other), id, reason })
+          this.#blockers.push({ entity: this.#entity(other), id, reason })
         }
       }
     }
@@ -168,7 +170,7 @@ class Inverter {
 
   #block(kind: string, row: Row, reason?: string): void {
     const label = this.#labels.of(kind, row)
-    this.#obstacles.push({
+    this.#blockers.push({
       entity: this.#entity(kind),
       id: row.id as string,
       label,
@@ -186,26 +188,26 @@ class Inverter {
 }
 
 /**
- * Returns the images by id. A statement in SQL can give a row another id, which ends one row and begins
- * another.
+ * Returns the versions of each row, by id. A manual SQL statement can change a row's id, which counts as
+ * deleting one row and creating another.
  */
-function imagesOf(entity: Entity, events: readonly RowChange[]): ReadonlyMap<string, Images> {
+function versionsOf(entity: Entity, events: readonly RowChange[]): ReadonlyMap<string, RowVersions> {
   // Columns that a later migration has added were unset.
   const blank = blankRow(entity)
-  const images = new Map<string, Images>()
+  const versions = new Map<string, RowVersions>()
   for (const event of events) {
     for (const id of new Set([event.old?.id, event.new?.id].filter((id) => typeof id === 'string'))) {
-      const [former, left] = [event.old, event.new].map((row) =>
+      const [original, latest] = [event.old, event.new].map((row) =>
         row?.id === id ? { ...blank, ...row } : undefined,
       )
-      const earlier = images.get(id)
+      const earlier = versions.get(id)
       const isInterrupted = earlier
-        ? earlier.isInterrupted || !isSameRow(entity, earlier.left, former)
+        ? earlier.isInterrupted || !isSameRow(entity, earlier.latest, original)
         : false
-      images.set(id, { former, ...earlier, left, isInterrupted })
+      versions.set(id, { original, ...earlier, latest, isInterrupted })
     }
   }
-  return images
+  return versions
 }
 
 function isSameRow(entity: Entity, one: Row | undefined, other: Row | undefined): boolean {

@@ -1,20 +1,20 @@
-// Keeps an undo away from the certificates that acme has got meanwhile. The history hides these changes, and
-// taking one back would cost a site its certificate and the operator an order.
+// Excludes certificates that the acme plugin has obtained in the meantime from an undo. The history hides
+// these changes, and reverting one would leave a site without its certificate and use up another ACME order.
 import type { LoggedChange } from '../../event-log/event-pages.ts'
 import type { Entity } from '../../model/schema.ts'
 import { isIssuedRow } from '../../model/stored.ts'
-import type { WholeChange } from './change-log.ts'
+import type { ChangeWithEvents } from './change-log.ts'
 
 /**
- * Returns the changes to take back. A plugin's change is among them if it follows one of the same row or
- * name, which cannot be taken back without it.
- * @param entities  by the names of their tables
+ * Returns the changes to revert. A change made by a plugin is included if it follows a change to the same row
+ * or name, because that earlier change cannot be reverted without it.
+ * @param entities  by table name
  */
-export function withoutIssuing(
-  changes: readonly WholeChange[],
+export function withoutPluginIssuedChanges(
+  changes: readonly ChangeWithEvents[],
   entities: ReadonlyMap<string, Entity>,
-): readonly WholeChange[] {
-  // The operator has named this very change.
+): readonly ChangeWithEvents[] {
+  // The operator selected exactly this change.
   if (changes.length === 1) return changes
   const touched = new Set<string>()
   return changes.filter(({ actor, events }) => {

@@ -1,13 +1,13 @@
-// Turns the positions and times that people give into positions between two changes.
+// Resolves a moment (a change number or a time given by a user) to a log position between two changes.
 import type { Position } from '../../base/stamp.ts'
 import type { Moment } from '../../reports/configuration-change.ts'
 import type { ChangeLog, LogEnds } from './change-log.ts'
 import { PastUnknown } from './errors.ts'
 
 /**
- * A position within a change stands for its end. At a time within a change, that change was not committed
- * yet.
- * @returns  undefined for a moment outside of the log
+ * A position inside a change resolves to the end of that change. A time inside a change resolves to just
+ * before it, since it was not committed yet.
+ * @returns  undefined for a moment outside the log
  */
 export async function findPosition(
   log: ChangeLog,
@@ -27,8 +27,8 @@ export async function requirePosition(log: ChangeLog, moment: Moment): Promise<P
   const ends = await log.ends()
   const position = await findPosition(log, moment, ends)
   if (position !== undefined) return position
-  const asked = typeof moment === 'number' ? `change ${moment}` : moment
-  throw new PastUnknown(`the log does not contain ${asked}: ${describeEnds(ends)}`)
+  const requested = typeof moment === 'number' ? `change ${moment}` : moment
+  throw new PastUnknown(`the log does not contain ${requested}: ${describeEnds(ends)}`)
 }
 
 export function describeEnds({ oldest, oldestAtMs, head }: LogEnds): string {

@@ -1,4 +1,5 @@
-// Earlier configurations, and the difference between two of them. Both follow from the row images in the log.
+// Reconstructs earlier configurations, and the difference between two of them, from the old and new row
+// versions in the change log.
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -16,10 +17,10 @@ import type { HistorySources } from './subject.ts'
 
 type LogSources = Pick<HistorySources, 'changeLog' | 'model'>
 
-/** A difference is made in the node's main thread, and this many rows take about 100 MB there. */
-const differingRowsMax = 50_000
+/** A diff is computed in the node's main thread, where this many rows take about 100 MB. */
+const maxDiffRows = 50_000
 
-export function rewindBy(sources: LogSources): Rewind {
+export function createRewind(sources: LogSources): Rewind {
   return async (moment, now) => {
     const position = Math.min(await requirePosition(sources.changeLog, moment), now)
     const steps = await readSteps(sources, position, now)
@@ -27,17 +28,17 @@ export function rewindBy(sources: LogSources): Rewind {
     const byKind = Map.groupBy(steps, ({ entity }) => entity.name)
     return {
       position,
-      formerRows: new Map(
-        [...byKind].map(([kind, some]) => [kind, some.flatMap(({ old }) => (old ? [old] : []))]),
+      previousRows: new Map(
+        [...byKind].map(([kind, kindSteps]) => [kind, kindSteps.flatMap(({ old }) => (old ? [old] : []))]),
       ),
       isUnchanged(kind, row) {
         const step = unseen.get(`${kind} ${row.id}`)
-        if (step) requireLogged(step, row)
+        if (step) assertMatchesLog(step, row)
         return !unseen.delete(`${kind} ${row.id}`)
       },
-      requireSeen(exceptKinds) {
+      assertAllRowsSeen(exceptKinds) {
         for (const step of unseen.values())
-          if (!exceptKinds.includes(step.entity.name)) requireLogged(step, null)
+          if (!exceptKinds.includes(step.entity.name)) assertMatchesLog(step, null)
       },
     }
   }
@@ -56,7 +57,7 @@ export async function readDifference(
   const { changeLog, model } = sources
   const start = await requirePosition(changeLog, from)
   const end = to === undefined ? (await changeLog.ends()).head : await requirePosition(changeLog, to)
-  const forward = await readSteps(sources, Math.min(start, end), Math.max(start, end), differingRowsMax)
+  const forward = await readSteps(sources, Math.min(start, end), Math.max(start, end), maxDiffRows)
   const steps = start <= end ? forward : forward.map((step) => ({ ...step, old: step.new, new: step.old }))
   const kinds = configuredKinds(model.entities)
   const sorted = kinds.flatMap((kind) => steps.filter((step) => step.entity.name === kind && differs(step)))
@@ -73,8 +74,8 @@ export async function readDifference(
 }
 
 /**
- * Returns one step for each row of the configuration that changed: from its image at `after` to that at
- * `until`.
+ * Returns one step for each row of the configuration that changed: from its version at `after` to its version
+ * at `until`.
  */
 async function readSteps(
   { changeLog, model }: LogSources,
@@ -90,9 +91,9 @@ async function readSteps(
     count++
     const entity = byTable.get(event.entity)
     if (!entity) continue
-    requireSameForm(entity, event)
-    const unopened = changeLog.findUnopened(event)
-    if (unopened) throw new PastUnknown(unopened)
+    assertSameSchemaVersion(entity, event)
+    const decryptionError = changeLog.findUndecryptable(event)
+    if (decryptionError) throw new PastUnknown(decryptionError)
     for (const step of stepsOf(entity, event)) addStep(steps, step)
     if (steps.size > rowsMax)
       throw new PastUnknown(`more than ${rowsMax} entities differ: compare two exports instead`)
@@ -126,7 +127,7 @@ function differs({ entity, old, new: next }: RowStep): boolean {
   return !old || !next || differingFields(entity, old, next).length > 0
 }
 
-function requireSameForm(entity: Entity, { schema, position }: LoggedChange): void {
+function assertSameSchemaVersion(entity: Entity, { schema, position }: LoggedChange): void {
   const { version = 1 } = tableOf(entity)
   if (schema === version) return
   throw new PastUnknown(
@@ -135,7 +136,7 @@ function requireSameForm(entity: Entity, { schema, position }: LoggedChange): vo
 }
 
 /** A migration or a restore can change rows without events. Columns that were added since do not count. */
-function requireLogged({ entity, old, new: logged }: RowStep, stored: Row | null): void {
+function assertMatchesLog({ entity, old, new: logged }: RowStep, stored: Row | null): void {
   const isSame =
     logged && stored
       ? Object.keys(logged).every(

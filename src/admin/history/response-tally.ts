@@ -33,7 +33,9 @@ export class ResponseTally {
   }
 }
 
-/** Nodes count side by side, so their times do not add up. */
+/**
+ * Sums the counts of several nodes. Nodes count concurrently, so the duration is the maximum, not the sum.
+ */
 export function sumNodes(nodes: readonly Responses[]): Responses {
   const sum = nodes.reduce((sum, node) => combine(sum, node, plus), noResponses)
   return { ...sum, seconds: Math.max(0, ...nodes.map(({ seconds }) => seconds)) }
@@ -47,7 +49,7 @@ export function addCounts(one: ResponseCounts, other: ResponseCounts): ResponseC
   return combineCounts(one, other, plus)
 }
 
-/** A gauge counts open requests, so only its newest value holds. */
+/** A gauge counts open requests, so only its latest value is used. */
 const isGaugeByName = { slow: false, diverted: false, open: true, waiting: true, overdue: true }
 const optionalNames = Object.keys(isGaugeByName) as (keyof typeof isGaugeByName)[]
 

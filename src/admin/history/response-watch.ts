@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { ResponseList } from '../../reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../reports/configuration-change.ts'
-import { type Judgement, judge } from './regression-check.ts'
+import { checkForRegression, type RegressionResult } from './regression-check.ts'
 import { ResponseTally, sumNodes } from './response-tally.ts'
 
 export interface WatchOptions {
@@ -17,27 +17,28 @@ export interface WatchOptions {
   readonly signal: AbortSignal
 }
 
-export interface Watched extends Judgement {
+export interface WatchResult extends RegressionResult {
   readonly watchedMs: number
-  /** The nodes that the last successful reading lacks. */
+  /** The nodes that did not respond to the last successful poll. */
   readonly unanswered: readonly string[]
-  /** The error of the last reading, if that has failed. */
+  /** The error from the last poll, if it failed. */
   readonly failure?: unknown
 }
 
 /** Nodes keep an hour of samples, and a reading can begin minutes before the change. */
-export const watchMsMax = 30 * 60_000
+export const maxWatchMs = 30 * 60_000
 export const readIntervalMs = 1000
 /**
- * Most faults show at once. Later readings cost the nodes more, so the pauses grow to this part of the time
- * watched.
+ * Most failures show up immediately, and later polls cost the nodes more. So the pause between polls grows to
+ * this fraction of the time watched.
  */
-const pauseShare = 0.1
+const pauseFraction = 0.1
 
 /**
- * Ends after `durationMs`, or at the first severe rise. A reading that fails is made up for by the next one.
+ * Ends after `durationMs`, or at the first severe rise. Counts are cumulative, so the next poll makes up for
+ * a failed one.
  */
-export async function watchResponses(options: WatchOptions): Promise<Watched> {
+export async function watchResponses(options: WatchOptions): Promise<WatchResult> {
   const { routes, durationMs, read, clock, signal } = options
   const before = sumNodes(options.before.data)
   const tally = new ResponseTally()
@@ -53,10 +54,10 @@ export async function watchResponses(options: WatchOptions): Promise<Watched> {
       failure = error
     }
     const watchedMs = clock.monotonic() - startMs
-    const judgement = judge({ routes, before, after: tally.responses })
-    const isOver = watchedMs >= durationMs || judgement.rises.some(({ isSevere }) => isSevere)
-    if (isOver || signal.aborted) return { ...judgement, watchedMs, unanswered, failure }
-    const pauseMs = Math.max(readIntervalMs, watchedMs * pauseShare)
+    const result = checkForRegression({ routes, before, after: tally.responses })
+    const isOver = watchedMs >= durationMs || result.rises.some(({ isSevere }) => isSevere)
+    if (isOver || signal.aborted) return { ...result, watchedMs, unanswered, failure }
+    const pauseMs = Math.max(readIntervalMs, watchedMs * pauseFraction)
     await clock.sleep(Math.ceil(Math.min(pauseMs, durationMs - watchedMs)), signal)
   }
 }

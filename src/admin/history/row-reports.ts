@@ -14,28 +14,28 @@ import { RowLabels } from '../declarative/planning/row-labels.ts'
 import { findDeletions } from './change-search.ts'
 import type { HistorySources } from './subject.ts'
 
-/** One of the images is null if the row was created or deleted. */
+/** A row's old and new version. One of them is null if the row was created or deleted. */
 export interface RowStep {
   readonly entity: Entity
   readonly old: Row | null
   readonly new: Row | null
 }
 
-/** Rows per query, and per turn of the event loop. They take about 20 ms. */
-const rowsAtOnce = 200
+/** Rows per query, and per event loop iteration. They take about 20 ms. */
+const batchSize = 200
 
-/** Returns a report for each step. Rows that the steps refer to go by their last name. */
+/** Returns a report for each step. Rows that the steps refer to are labelled with their most recent name. */
 export async function reportSteps(
   sources: HistorySources,
   steps: readonly RowStep[],
 ): Promise<ReportedChange[]> {
   const reports: ReportedChange[] = []
   const entities = new Map([[users.name, users], ...sources.model.entities])
-  for (let start = 0; start < steps.length; start += rowsAtOnce) {
-    const some = steps.slice(start, start + rowsAtOnce)
-    const referred = await readReferred(sources, some)
+  for (let start = 0; start < steps.length; start += batchSize) {
+    const batch = steps.slice(start, start + batchSize)
+    const referred = await readReferred(sources, batch)
     const labels = new RowLabels(entities, (kind) => referred.get(kind) ?? [])
-    reports.push(...some.map((step) => reportStep(step, labels, sources.showsCustomTexts === true)))
+    reports.push(...batch.map((step) => reportStep(step, labels, sources.showsCustomStrings === true)))
     await yieldToEventLoop()
   }
   return reports
@@ -44,35 +44,37 @@ export async function reportSteps(
 function reportStep(
   { entity, old, new: next }: RowStep,
   labels: RowLabels,
-  showsCustomTexts: boolean,
+  showsCustomStrings: boolean,
 ): ReportedChange {
   const change = {
     action: old && next ? 'update' : next ? 'create' : 'delete',
     kind: entity.name,
-    label: labels.of(entity.name, maskRow(entity, (old ?? next) as Row, !showsCustomTexts)),
+    label: labels.of(entity.name, maskRow(entity, (old ?? next) as Row, !showsCustomStrings)),
     ...(old && { before: old }),
     ...(next && { after: next }),
     fields: old && next ? differingFields(entity, old, next) : [],
   } as const
-  return reportChange(change, entity, (kind, id) => labels.nameOf(kind, id) ?? id, { showsCustomTexts })
+  return reportChange(change, entity, (kind, id) => labels.nameOf(kind, id) ?? id, { showsCustomStrings })
 }
 
-/** Returns the masked rows that labels mention, by kind. A route without a name is called by its service. */
+/**
+ * Returns the masked rows that labels mention, by kind. A route without a name is labelled with its service.
+ */
 async function readReferred(sources: HistorySources, steps: readonly RowStep[]): Promise<Map<string, Row[]>> {
   const referred = new Map<string, Row[]>()
-  const asked = new Set<string>()
+  const requested = new Set<string>()
   let rows = steps.flatMap(({ entity, old, new: next }) => [old, next].map((row) => ({ entity, row })))
   while (rows.length > 0) {
     const references = rows.flatMap(({ entity, row }) => referencesIn(entity, row))
     rows = []
     for (const [kind, all] of Map.groupBy(references, ({ kind }) => kind)) {
-      const ids = [...new Set(all.map(({ id }) => id))].filter((id) => !asked.has(`${kind} ${id}`))
-      for (const id of ids) asked.add(`${kind} ${id}`)
+      const ids = [...new Set(all.map(({ id }) => id))].filter((id) => !requested.has(`${kind} ${id}`))
+      for (const id of ids) requested.add(`${kind} ${id}`)
       const entity = sources.model.entities.get(kind) as Entity
-      const found = await readLastImages(sources, entity, ids)
+      const found = await readLatestVersions(sources, entity, ids)
       referred.set(kind, [
         ...(referred.get(kind) ?? []),
-        ...found.map((row) => maskRow(entity, row, !sources.showsCustomTexts)),
+        ...found.map((row) => maskRow(entity, row, !sources.showsCustomStrings)),
       ])
       rows.push(...found.map((row) => ({ entity, row })))
     }
@@ -86,7 +88,7 @@ function referencesIn(entity: Entity, row: Row | null): { kind: string; id: stri
   )
 }
 
-async function readLastImages(
+async function readLatestVersions(
   { store, changeLog }: HistorySources,
   entity: Entity,
   ids: readonly string[],

@@ -1,5 +1,5 @@
-// Finds the rows that people mean by a kind and a name, such as `route orders`, even if they were renamed or
-// deleted.
+// Finds the rows that an entity type and a name refer to, such as `route orders`, even if they were renamed
+// or deleted.
 
 import type { Row } from '../../base/json.ts'
 import type { Store } from '../../datastore/rows/store.ts'
@@ -21,34 +21,34 @@ export interface HistorySources {
   /** True for a token that can only read, from which custom plugins hide more fields. */
   readonly isReader?: boolean
   /** See `Masking`. */
-  readonly showsCustomTexts?: boolean
-  /** True for a caller that manages users. Only it sees their changes. */
+  readonly showsCustomStrings?: boolean
+  /** True for a caller that may manage users. Only such callers see changes to users. */
   readonly showsUsers?: boolean
 }
 
 /**
- * Limit of the present rows that one name or one owner stands for. Each is a lookup in the index of the log.
+ * The most current rows that one name or one owner can resolve to. Each costs a lookup in the log's index.
  */
-const rowsMax = 5000
+const maxRows = 5000
 
 /**
  * Returns the row ids that make up an entity's history. The log's index also finds the child rows by these
  * ids.
  * @param kind  `route` or `routes`
- * @param name  or id
+ * @param name  the entity's name or id
  * @throws {SubjectUnknown}
  */
 export async function findSubject(sources: HistorySources, kind: string, name: string): Promise<string[]> {
-  const entity = entityCalled(sources.model, kind)
+  const entity = parseEntityType(sources.model, kind)
   const ids = await findIds(sources, entity, name)
   if (ids.length === 0) throw new SubjectUnknown(describeAbsence(sources, entity, kind, name))
-  // The plugins of a route belong to its service, too. No other part has parts of its own.
+  // The plugins of a route belong to its service, too. No other child entity has children of its own.
   const routes = entity.name === 'services' ? await findRoutes(sources, ids) : []
   return [...new Set([...ids, ...routes])]
 }
 
 /** @throws {SubjectUnknown} */
-export function entityCalled({ entities }: GatewayModel, word: string): Entity {
+export function parseEntityType({ entities }: GatewayModel, word: string): Entity {
   const kinds = configuredKinds(entities)
   const written = word.replace(/[- ]/g, '_')
   const kind = kinds.find((kind) => kind === written || kind === `${written}s`)
@@ -57,8 +57,8 @@ export function entityCalled({ entities }: GatewayModel, word: string): Entity {
 }
 
 /**
- * A name stands for the rows that have it, or had it when they were deleted. Without any, it may be an
- * earlier name.
+ * A name resolves to the rows that have it, or had it when they were deleted. If there are none, it may be
+ * the previous name of a renamed row.
  */
 async function findIds(sources: HistorySources, entity: Entity, name: string): Promise<string[]> {
   const table = tableOf(entity)
@@ -80,14 +80,17 @@ export async function findPresentOrDeleted(
   value: string,
 ): Promise<string[]> {
   const [present, deletions] = await Promise.all([
-    store.listById(table, { where: { [column]: value }, after: null, size: rowsMax }),
+    store.listById(table, { where: { [column]: value }, after: null, size: maxRows }),
     findDeletions(changeLog, table.name, [value]),
   ])
   const rows = [...present, ...deletions.map(({ old }) => old as Row)].filter((row) => row[column] === value)
   return rows.map(({ id }) => id as string)
 }
 
-/** A lookup by a secret would tell whether a guess is right. */
+/**
+ * Returns the column to look a name up in, unless it is secret: such a lookup would reveal whether a guess is
+ * right.
+ */
 function nameColumn({ isReader }: HistorySources, entity: Entity): string | undefined {
   const isMasked = isReader ? isHiddenField : isSecretField
   return entity.key !== undefined && !isMasked(entity, entity.key) ? entity.key : undefined
@@ -97,7 +100,7 @@ async function findRoutes({ changeLog, store, model }: HistorySources, ids: read
   const table = tableOf(model.entities.get('routes') as Entity)
   const rows = (await findDeletions(changeLog, table.name, ids)).map(({ old }) => old as Row)
   for (const service of ids)
-    rows.push(...(await store.listById(table, { where: { service }, after: null, size: rowsMax })))
+    rows.push(...(await store.listById(table, { where: { service }, after: null, size: maxRows })))
   return rows.map(({ id }) => id as string)
 }
 

@@ -1,4 +1,4 @@
-// Reads the log backwards, a transaction at a time, for people who look for a change.
+// Reads the log backwards, a transaction at a time, to search for a change.
 import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
@@ -14,7 +14,7 @@ export interface TransactionRequest {
   readonly size: number
   /** One event of the transaction must contain all these words, in any letter case. */
   readonly words: readonly string[]
-  /** True if the caller may not see users. No word then matches their columns. */
+  /** True if the caller may not see users. Search words then never match the columns of users. */
   readonly hidesUsers?: boolean
   /** Only transactions whose actor contains this text. */
   readonly actor: string | undefined
@@ -35,11 +35,11 @@ export interface Transaction {
 export interface TransactionPage {
   /** Newest first. Fewer than `size` does not mean that these are the last. */
   readonly transactions: readonly Transaction[]
-  /** For the next request; null at the end of the log. */
+  /** The cursor for the next request; null at the end of the log. */
   readonly before: Position | null
 }
 
-/** Columns that name a row or its owner. Only a custom plugin can have a secret in one of them. */
+/** Columns that identify a row or its owner. Only a custom plugin can have a secret in one of them. */
 export const searchedColumns = [
   'id',
   'name',
@@ -134,8 +134,8 @@ function matches({ words, actor, hidesUsers, hidesSignIns }: TransactionRequest)
 }
 
 /**
- * Matches the automatic events of sign-ins. A sign-in that a super-admin ends does not match, since that
- * decision belongs in the history.
+ * Matches the automatic events of sign-ins. A sign-in that a super-admin terminates does not match, since
+ * that decision belongs in the history.
  */
 function isSignIn(): RawBuilder<unknown> {
   return sql`case when strpos(body, ${usersTable.name}) = 0 then false else (

@@ -1,5 +1,5 @@
-// Plans an undo: reads the changes from the log, checks that their events still fit the tables, and says why
-// not.
+// Plans an undo: reads the changes from the log and checks that their events still fit the tables. Returns
+// errors if the undo is not possible.
 import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
@@ -16,15 +16,15 @@ import { nameOfRange, type UndoRange } from '../../reports/undo.ts'
 import { fileActor } from '../declarative/applied-file.ts'
 import { errorOf, type UndoPlanning } from '../declarative/configuration.ts'
 import type { ConfigurationReader } from '../declarative/configuration-reader.ts'
-import { ConcernedRows } from '../declarative/planning/concerned-rows.ts'
+import { RelevantRows } from '../declarative/planning/relevant-rows.ts'
 import type { UndoPlan } from '../declarative/planning/undo-plan.ts'
 import { findOpenings, needsHistory, restoresConsumer } from './access-widening.ts'
-import type { ChangeLog, WholeChange } from './change-log.ts'
-import { noGuardHistory, readGuardHistory } from './former-guards.ts'
+import type { ChangeLog, ChangeWithEvents } from './change-log.ts'
 import { type Inverse, invert } from './inverse.ts'
-import { withoutIssuing } from './issued-changes.ts'
-import { describeObstacles } from './obstacles.ts'
-import { addUndoConcerns } from './undo-concerns.ts'
+import { withoutPluginIssuedChanges } from './issued-changes.ts'
+import { emptySecurityHistory, readSecurityHistory } from './previous-security-plugins.ts'
+import { describeBlockers } from './undo-blockers.ts'
+import { selectRowsForUndo } from './undo-relevant-rows.ts'
 
 export interface UndoPlannerOptions {
   readonly changeLog: ChangeLog
@@ -32,8 +32,8 @@ export interface UndoPlannerOptions {
   readonly clock: Clock
 }
 
-/** All events of a range are in memory at once. The limit is five times that of a file. */
-export const eventsMax = 100_000
+/** All events of a range are in memory at once. The limit is five times the entity limit of a file. */
+export const maxUndoEvents = 100_000
 
 const lossHint = 'A Postgres restore or failover discards the newest changes along with their events.'
 
@@ -53,36 +53,36 @@ export class UndoPlanner implements UndoPlanning {
     const all = await this.#read(range)
     if (!Array.isArray(all)) return [all]
     const { logged = [], skipped = [] } = groupByChoice(all, range)
-    const changes = withoutIssuing(logged, this.#entities)
+    const changes = withoutPluginIssuedChanges(logged, this.#entities)
     const events = changes.flatMap((change) => change.events)
-    const unfit = this.#findUnfit(logged, range)
-    if (unfit) return [unfit]
+    const irreversibleError = this.#findIrreversible(logged, range)
+    if (irreversibleError) return [irreversibleError]
 
     const { changeLog, model, clock } = this.#options
-    const concerned = new ConcernedRows(model.entities)
-    const { stored, position: head } = await reader.read(concerned, (rows) =>
-      addUndoConcerns(concerned, this.#entities, events, rows),
+    const relevantRows = new RelevantRows(model.entities)
+    const { stored, position: head } = await reader.read(relevantRows, (rows) =>
+      selectRowsForUndo(relevantRows, this.#entities, events, rows),
     )
     // Postgres can fail over between the two reads.
-    if (head < (all.at(-1)?.position ?? 0)) return [lost(range.position)]
+    if (head < (all.at(-1)?.position ?? 0)) return [changeLostError(range.position)]
     const nowMs = clock.now()
     const inverse = invert({ entities: model.entities, stored, nowMs, events })
     const undone = { until: events.at(-1)?.position ?? head, skipped }
     const errors = [
-      ...(await describeObstacles(changeLog, inverse.obstacles, undone)),
+      ...(await describeBlockers(changeLog, inverse.blockers, undone)),
       ...this.#findMissingPlugins(inverse),
     ]
     if (errors.length > 0) return errors
     const restored = inverse.changes.filter(restoresConsumer).map(({ after }) => after?.id as string)
     const history = inverse.changes.some(needsHistory)
-      ? await readGuardHistory(changeLog, events, head, restored)
-      : noGuardHistory
+      ? await readSecurityHistory(changeLog, events, head, restored)
+      : emptySecurityHistory
     return {
       position: head,
       changes: inverse.changes,
       kept: inverse.kept,
       nameOf: (kind, id) => inverse.labels.nameOf(kind, id) ?? id,
-      warnings: [...this.#warnOfOthers(events), ...warnOfFile(changes)],
+      warnings: [...this.#warnOfSkippedTables(events), ...warnOfAppliedFile(changes)],
       undoes: changes
         .filter((change) => this.#isConfiguration(change))
         .map(({ position, actor, atMs }) => ({ position, actor, at: new Date(atMs).toISOString() })),
@@ -90,62 +90,69 @@ export class UndoPlanner implements UndoPlanning {
     }
   }
 
-  async #read(range: UndoRange): Promise<WholeChange[] | ReportedError> {
+  async #read(range: UndoRange): Promise<ChangeWithEvents[] | ReportedError> {
     const { changeLog } = this.#options
     const { position, until = position, digest } = range
     const { head } = await changeLog.ends()
-    if (position > head && digest) return lost(position)
-    if (until > head) return impossible(`there is no change ${until}: the log ends at ${head}`, lossHint)
+    if (position > head && digest) return changeLostError(position)
+    if (until > head)
+      return undoImpossibleError(`there is no change ${until}: the log ends at ${head}`, lossHint)
     const [first, last] = await Promise.all([changeLog.changeAt(position), changeLog.changeAt(until)])
-    if (!first || !last) return this.#pruned(position)
+    if (!first || !last) return this.#prunedError(position)
     const count = last.position - first.first + 1
-    if (count > eventsMax)
-      return impossible(
-        `an undo can read at most ${eventsMax} events, but ${nameOfRange(range)} has ${count}`,
+    if (count > maxUndoEvents)
+      return undoImpossibleError(
+        `an undo can read at most ${maxUndoEvents} events, but ${nameOfRange(range)} has ${count}`,
       )
     const changes = await changeLog.read(first.first - 1, last.position)
     const isComplete = changes.reduce((sum, { events }) => sum + events.length, 0) === count
-    if (!isComplete) return this.#pruned(position)
-    // The digest is that of the events which are inverted, since a failover can come between two queries.
+    if (!isComplete) return this.#prunedError(position)
+    // Compare the digest on the very events that will be inverted, since a failover can happen between two
+    // queries.
     const named = changes[0]?.events.find((event) => event.position === position)
-    return digest && named?.digest !== digest ? lost(position) : changes
+    return digest && named?.digest !== digest ? changeLostError(position) : changes
   }
 
-  async #pruned(position: Position): Promise<ReportedError> {
+  async #prunedError(position: Position): Promise<ReportedError> {
     const { changeLog } = this.#options
     const [{ oldest }, reach] = await Promise.all([changeLog.ends(), changeLog.reach()])
     const message = `the log no longer contains change ${position}: its oldest change starts at ${oldest + 1}`
     const counted = reach.limit === 'log.keep_events' ? ' Tokens and sessions also count as events.' : ''
-    return impossible(message, `The log reaches ${describeLogReach(reach)}.${counted}`)
+    return undoImpossibleError(message, `The log reaches ${describeLogReach(reach)}.${counted}`)
   }
 
   /**
    * A later migration prevents an undo only if it has altered its tables, so changes from before an upgrade
    * can be undone.
    */
-  #findUnfit(changes: readonly WholeChange[], range: UndoRange): ReportedError | undefined {
+  #findIrreversible(changes: readonly ChangeWithEvents[], range: UndoRange): ReportedError | undefined {
     for (const { position, events } of changes) {
       if (events.some(({ operation }) => operation === 'reset')) {
         const message = `change ${position} is a migration, a restore or a keyring change, and the log does not record all of its effects`
-        return impossible(message, 'Undo the changes before and after it separately.')
+        return undoImpossibleError(message, 'Undo the changes before and after it separately.')
       }
-      const [unopened] = events.flatMap((event) => this.#options.changeLog.findUnopened(event) ?? [])
-      if (unopened) return impossible(unopened)
-      const outdated = events.find((event) => !this.#fitsTable(event))
-      if (!outdated) continue
-      const message = `a migration has altered the table ${outdated.entity} since change ${position}, so the entities in that change are no longer compatible`
-      return impossible(message, 'Run troop history to see the previous values.')
+      const [decryptionError] = events.flatMap(
+        (event) => this.#options.changeLog.findUndecryptable(event) ?? [],
+      )
+      if (decryptionError) return undoImpossibleError(decryptionError)
+      const incompatible = events.find((event) => !this.#fitsTable(event))
+      if (!incompatible) continue
+      const message = `a migration has altered the table ${incompatible.entity} since change ${position}, so the entities in that change are no longer compatible`
+      return undoImpossibleError(message, 'Run troop history to see the previous values.')
     }
     if (changes.some((change) => this.#isConfiguration(change))) return undefined
     const tables = joinWithAnd(tablesOf(changes.flatMap(({ events }) => events)))
     const hint = 'Undo covers the same entities as troop config export.'
-    return impossible(
+    return undoImpossibleError(
       `${nameOfRange(range)} did not change the configuration of services and routes, only ${tables}`,
       hint,
     )
   }
 
-  /** A column that was added since is no obstacle if it can stay unset. */
+  /**
+   * Whether the event matches the table's current schema. A column that was added since is fine if it can
+   * stay unset.
+   */
   #fitsTable({ entity: name, schema, old, new: next }: LoggedChange): boolean {
     const entity = this.#entities.get(name)
     if (!entity) return true
@@ -155,12 +162,12 @@ export class UndoPlanner implements UndoPlanning {
     return schema === version && Object.keys(fields).every(fits)
   }
 
-  #isConfiguration({ events }: WholeChange): boolean {
+  #isConfiguration({ events }: ChangeWithEvents): boolean {
     return events.some(({ entity }) => this.#entities.has(entity))
   }
 
   /** Membership events and `check` events are automatic, so an undo does not warn about them. */
-  #warnOfOthers(events: readonly LoggedChange[]): ReportedError[] {
+  #warnOfSkippedTables(events: readonly LoggedChange[]): ReportedError[] {
     const others = tablesOf(events).filter(
       (name) => !this.#entities.has(name) && name !== 'nodes' && name !== 'log',
     )
@@ -169,7 +176,7 @@ export class UndoPlanner implements UndoPlanning {
     return [errorOf({ code: 'undo-partial', message })]
   }
 
-  /** The requests of a plugin that is not installed would get 503. */
+  /** Restoring a plugin that is not installed would make its requests fail with 503. */
   #findMissingPlugins({ changes }: Inverse): ReportedError[] {
     const variants = this.#options.model.entities.get('plugins')?.variants
     const isMissing = (row: Unchecked<PluginRow>) =>
@@ -177,19 +184,19 @@ export class UndoPlanner implements UndoPlanning {
     return changes
       .filter(({ kind, after }) => kind === 'plugins' && after && isMissing(after))
       .map(({ label }) =>
-        impossible(`${label} cannot be restored because this node does not have that plugin`),
+        undoImpossibleError(`${label} cannot be restored because this node does not have that plugin`),
       )
   }
 }
 
-function warnOfFile(changes: readonly WholeChange[]): ReportedError[] {
+function warnOfAppliedFile(changes: readonly ChangeWithEvents[]): ReportedError[] {
   const applied = changes.findLast(({ actor }) => actor === fileActor)
   if (!applied) return []
   const message = `change ${applied.position} came from a node's file, which is reapplied whenever it is saved or the node starts`
   return [errorOf({ code: 'undo-of-file', message, hint: 'Revert the change in that file as well.' })]
 }
 
-function groupByChoice(changes: readonly WholeChange[], { only }: UndoRange) {
+function groupByChoice(changes: readonly ChangeWithEvents[], { only }: UndoRange) {
   const chosen = only && new Set(only)
   return Object.groupBy(changes, ({ position }) => (!chosen || chosen.has(position) ? 'logged' : 'skipped'))
 }
@@ -198,11 +205,11 @@ function tablesOf(events: readonly LoggedChange[]): string[] {
   return [...new Set(events.map(({ entity }) => entity))]
 }
 
-function lost(position: Position): ReportedError {
+function changeLostError(position: Position): ReportedError {
   const message = `the log no longer contains the change that was numbered ${position}`
   return errorOf({ code: 'change-lost', message, hint: lossHint })
 }
 
-export function impossible(message: string, hint: string | null = null): ReportedError {
+export function undoImpossibleError(message: string, hint: string | null = null): ReportedError {
   return errorOf({ code: 'undo-impossible', message, hint })
 }

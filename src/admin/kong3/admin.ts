@@ -1,25 +1,26 @@
-// Kong 3.9's Admin API as a Koa app (docs/reference/admin-api.md). The model checks and completes rows, the
-// database has the last word, and a write is on all nodes before its response is sent.
+// Kong 3.9's Admin API as a Koa app (docs/reference/admin-api.md). The model validates rows and fills in
+// defaults, the database enforces the remaining constraints, and a write reaches all nodes before its
+// response is sent.
 
 import type Koa from 'koa'
 import { packageFile } from '../../base/package-file.ts'
 import { GatewayModel, type ModelOptions } from '../../model/model.ts'
 import type { ServiceOptions } from '../declarative/configuration-service.ts'
 import type { ChangeLog } from '../history/change-log.ts'
-import { rewindBy } from '../history/past.ts'
+import { createRewind } from '../history/past.ts'
+import { needsToken } from '../server/access-control.ts'
 import type { AdminOperation } from '../server/admin-operation.ts'
 import {
   type AdminServerOptions,
   createAdminServer,
   dispatch,
-  type OtherMethod,
   parseWait,
   routerOf,
   serveRobots,
+  type UnsupportedMethodHandler,
 } from '../server/admin-server.ts'
 import { type CopyReadOptions, withCopyReads } from '../server/copy-reads.ts'
 import { badRequest } from '../server/errors.ts'
-import { needsToken } from '../server/guard.ts'
 import { isManualPath, serveManual } from '../server/manual.ts'
 import { withSpecification } from '../server/openapi.ts'
 import { servePage } from '../server/page.ts'
@@ -32,7 +33,7 @@ import { metricsRoute } from '../server/routes/metrics.ts'
 import { EntityApi, type EntityApiOptions } from './entity-api.ts'
 import { entityRoutes } from './entity-routes.ts'
 import { entitySchemas } from './entity-schemas.ts'
-import { otherMethod, refuse } from './refusal.ts'
+import { methodNotAllowedResponse, rejectWith } from './rejections.ts'
 import { configurationRoutes, type ShadowOptions } from './routes/configuration.ts'
 import { withMembershipRoutes } from './routes/consumer-groups.ts'
 import { historyRoutes } from './routes/history.ts'
@@ -51,7 +52,10 @@ export interface GatewayAdminOptions
     ShadowOptions,
     Pick<ServiceOptions, 'runApart' | 'spoolDir'>,
     Pick<ModelOptions, 'plugins' | 'streamListeners' | 'zones'> {
-  /** Knows the entities of both models and of plugins: events are about all of them. */
+  /**
+   * Masks secrets in events. Covers the entities of Kong 3, of Kong 0.8 and of plugins, since events can be
+   * about any of them.
+   */
   readonly redaction: Redaction
   /** Undefined without Postgres: the routes for history and undo are absent then. */
   readonly changeLog?: ChangeLog
@@ -72,18 +76,18 @@ export interface RouteContext extends GatewayAdminOptions {
  * @throws {TroopError} `plugin-broken` if the path of a plugin's route is taken
  */
 export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
-  const open = [servePage(packageFile('dist/page/'))]
-  // The path of the manual was free in released versions, so a plugin that has it keeps it.
+  const publicMiddleware = [servePage(packageFile('dist/page/'))]
+  // Earlier releases did not reserve the manual's path, so a plugin that already uses it keeps it.
   if (!options.pluginRoutes.some(({ declared }) => isManualPath(declared.path)))
-    open.push(serveManual(packageFile('dist/manual/'), options.version))
-  const app = createAdminServer(options, open)
+    publicMiddleware.push(serveManual(packageFile('dist/manual/'), options.version))
+  const app = createAdminServer(options, publicMiddleware)
   app.use(serveRobots)
   app.use(checkPath)
   app.use(parseWait)
   const routes = createRoutes(options)
   requireFreePaths(routes)
   const largeRoutes = routes.filter(({ bodyBytesMax }) => bodyBytesMax !== undefined)
-  app.use(dispatch(routerOf(routes, options.requireWritable), answerOtherMethod, largeRoutes))
+  app.use(dispatch(routerOf(routes, options.requireWritable), handleUnsupportedMethod, largeRoutes))
   return app
 }
 
@@ -101,7 +105,7 @@ function createRoutes(options: GatewayAdminOptions): readonly AdminOperation[] {
     ...configurationRoutes({
       ...options,
       model,
-      ...(changeLog && { rewind: rewindBy({ changeLog, model }) }),
+      ...(changeLog && { rewind: createRewind({ changeLog, model }) }),
     }),
     ...(changeLog ? historyRoutes({ changeLog, store, model }) : []),
     ...(changeLog ? undoRoutes({ ...options, model, changeLog }) : []),
@@ -122,11 +126,11 @@ const description =
   'The Kong 3.9 Admin API for services, routes, upstreams, consumers, plugins and certificates.'
 
 const checkPath: Koa.Middleware = (ctx, next) => {
-  if (!isReadable(ctx.path)) throw badRequest('The path is not percent-encoded UTF-8')
+  if (!isDecodablePath(ctx.path)) throw badRequest('The path is not percent-encoded UTF-8')
   return next()
 }
 
-function isReadable(path: string): boolean {
+function isDecodablePath(path: string): boolean {
   try {
     return !decodeURIComponent(path).includes('\0')
   } catch {
@@ -134,8 +138,8 @@ function isReadable(path: string): boolean {
   }
 }
 
-const answerOtherMethod: OtherMethod = (ctx, allowed) => {
-  if (ctx.method !== 'OPTIONS') refuse(otherMethod)
+const handleUnsupportedMethod: UnsupportedMethodHandler = (ctx, allowed) => {
+  if (ctx.method !== 'OPTIONS') rejectWith(methodNotAllowedResponse)
   const all = [...new Set([...allowed, 'OPTIONS'])].sort()
   ctx.status = 204
   ctx.set('Allow', all.join(', '))

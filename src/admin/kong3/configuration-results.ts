@@ -12,25 +12,28 @@ export interface ResultOptions extends DeliveryOptions {
   readonly cluster: Pick<ClusterView, 'failedNodes'>
 }
 
-/** A fault can quote a field's name, which may be megabytes long. */
-const faultLengthMax = 2000
+/** A validation error can quote a field's name, which may be megabytes long. */
+const maxErrorLength = 2000
 
-/** @throws {AdminError} 400, with all faults of `input` */
+/** @throws {AdminError} 400, with all validation errors of `input` */
 export function parseRequest<Request>(schema: z.ZodType<Request>, input: unknown): Request {
   const { success, data, error } = schema.safeParse(input)
   if (success) return data
-  const faults = error.issues.map(({ path, message }) =>
-    (path.length > 0 ? `${path.join('.')}: ${message}` : message).slice(0, faultLengthMax),
+  const messages = error.issues.map(({ path, message }) =>
+    (path.length > 0 ? `${path.join('.')}: ${message}` : message).slice(0, maxErrorLength),
   )
-  throw badRequest(faults.join('; '))
+  throw badRequest(messages.join('; '))
 }
 
-/** A refusal has the report, or only a message if the request itself is wrong. */
-export function refusalResponse(description: string, report: z.ZodType): RouteResponse {
+/**
+ * Declares the response for a rejected request. It contains the report, or only a message if the request
+ * itself is malformed.
+ */
+export function rejectionResponse(description: string, report: z.ZodType): RouteResponse {
   return jsonResponse(`${description}; nothing was changed`, report.or(z.object({ message: z.string() })))
 }
 
-/** Waits for the nodes if something was written, and adds to the report which of them have it. */
+/** Waits for the nodes if something was written, and adds the delivery status to the report. */
 export async function deliverResult(
   ctx: RouterContext,
   result: ConfigurationResult,
@@ -42,7 +45,10 @@ export async function deliverResult(
   return { ...result, report: { ...result.report, applied, nodes, lagging: [...lagging], ...failed } }
 }
 
-/** The change is saved, so a failed read must not fail its response. No node counts as failed then. */
+/**
+ * Returns the lagging nodes that have failed. The change is already saved, so an error here must not fail the
+ * response; it yields an empty list.
+ */
 async function findFailed(lagging: readonly string[], { cluster }: ResultOptions): Promise<string[]> {
   const silent = new Set((await cluster.failedNodes().catch(() => undefined))?.silent)
   return lagging.filter((name) => silent.has(name))
@@ -57,7 +63,7 @@ export function sendResult(
   ctx.body = bodyOf(result)
 }
 
-/** Puts the changes and entities into the report as the text that they are. */
+/** Splices the already serialized changes and entities into the report's JSON. */
 export function bodyOf({ report, changes, entities = new Uint8Array() }: ConfigurationResult): Buffer {
   return Buffer.concat([
     Buffer.from(`${JSON.stringify(report).slice(0, -1)},"changes":`),

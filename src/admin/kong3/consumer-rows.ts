@@ -1,5 +1,5 @@
-// Keeps the writes of the role consumer-admin to consumers, their credentials and their memberships. Several
-// paths lead to one row, so the transaction checks each row, whatever the route has allowed.
+// Restricts the consumer-admin role to writing consumers, their credentials and their memberships. Several
+// paths lead to the same row, so the transaction checks each row, regardless of what the route allowed.
 import type { Json, Row } from '../../base/json.ts'
 import type { StoreTransaction } from '../../datastore/rows/store.ts'
 import { consumers } from '../../model/entities/consumers.ts'
@@ -10,14 +10,17 @@ import type { Table } from '../../model/tables/define.ts'
 import { isMeantAsReference } from '../../model/tables/reference-text.ts'
 import type { Right } from '../../reports/users.ts'
 import { forbidden } from '../server/errors.ts'
-import { StandIns } from './stand-ins.ts'
+import { FallbackConsumers } from './fallback-consumers.ts'
 
-/** Tokens belong to consumers too, but plugins make them. */
+/**
+ * Whether the entity is a consumer's credential. Tokens belong to consumers too, but are excluded because
+ * plugins issue them.
+ */
 export function isCredential({ fields: { consumer }, isIssued }: Entity): boolean {
   return consumer?.reference === consumers.name && consumer.required === true && !isIssued
 }
 
-/** Returns the right to write rows of all these entities, and to see their secrets. */
+/** Returns the permission needed to write rows of all these entities, and to see their secrets. */
 export function rightToWrite(...entities: readonly Entity[]): Right {
   return entities.every((entity) => entity === consumers || isCredential(entity)) ? 'consumers' : 'admin'
 }
@@ -29,13 +32,13 @@ export function onlyConsumerRows(rows: StoreTransaction, model: GatewayModel): S
     if (entity && rightToWrite(entity) === 'consumers') return table
     throw forbidden(`Writing ${entity?.name ?? table.name} requires the admin role`)
   }
-  const refuse = async (): Promise<never> => {
+  const rejectWrite = async (): Promise<never> => {
     throw forbidden('This write requires the admin role')
   }
-  const standIns = new StandIns(rows)
+  const fallbackConsumers = new FallbackConsumers(rows)
   const checked = async (table: Table, row: Row): Promise<Row> => {
-    await standIns.refuse(table, row)
-    return withoutReferences(row)
+    await fallbackConsumers.assertWritable(table, row)
+    return assertNoVaultReferences(row)
   }
   return {
     read: (table, where) => rows.read(table, where),
@@ -47,23 +50,26 @@ export function onlyConsumerRows(rows: StoreTransaction, model: GatewayModel): S
     insert: async (table, row) => rows.insert(allowed(table), await checked(table, row)),
     update: async (table, where, revise) =>
       rows.update(allowed(table), where, async (current) => {
-        await standIns.refuse(table, current)
+        await fallbackConsumers.assertWritable(table, current)
         return checked(table, await revise(current))
       }),
-    remove: async (table, where, agree) =>
+    remove: async (table, where, precondition) =>
       rows.remove(allowed(table), where, async (current) => {
         if (table === gatewayTables.consumers) await requireNoPlugins(rows, current)
-        await standIns.refuse(table, current)
-        await agree?.(current)
+        await fallbackConsumers.assertWritable(table, current)
+        await precondition?.(current)
       }),
-    insertMany: refuse,
-    take: refuse,
-    writeAll: refuse,
+    insertMany: rejectWrite,
+    take: rejectWrite,
+    writeAll: rejectWrite,
   }
 }
 
-/** With a reference as its secret, a credential would let its author test guesses of the node's secrets. */
-function withoutReferences(row: Row): Row {
+/**
+ * Rejects vault references. With a reference as its secret, a credential would let its author test guesses of
+ * the node's secrets.
+ */
+function assertNoVaultReferences(row: Row): Row {
   const field = Object.keys(row).find((name) => hasReference(row[name] ?? null))
   if (field !== undefined) throw forbidden(`${field}: a vault reference requires the admin role`)
   return row
@@ -75,7 +81,7 @@ function hasReference(value: Json): boolean {
     : isMeantAsReference(value)
 }
 
-/** The plugins would go with the consumer, which could then come back without its limits. */
+/** Deleting a consumer also deletes its plugins, so it could then be recreated without its limits. */
 async function requireNoPlugins(rows: StoreTransaction, { id }: Row): Promise<void> {
   const plugin = await rows.read(gatewayTables.plugins, { consumer: id as string })
   if (plugin)

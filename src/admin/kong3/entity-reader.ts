@@ -8,21 +8,22 @@ import type { Entity, Field } from '../../model/schema.ts'
 import { fromStored, gatewayTables, tableOf } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
-import { refuse } from './refusal.ts'
+import { rejectWith } from './rejections.ts'
 
-/** The rows that a path leads to. */
+/** The rows that a request path refers to: all rows of an entity type, or those under one parent. */
 export interface EntityScope {
   readonly entity: Entity
-  /** The row in the path that they belong to. */
+  /** The parent row in the path, such as the service in `/services/{id}/routes`. */
   readonly parent?: { readonly field: string; readonly id: string }
 }
 
-/** A plugin that is given protocols for a service is compared with this many of its routes. */
-const comparedRoutesMax = 1000
+/** The most routes of a service that are checked when a plugin on that service sets `protocols`. */
+const maxComparedRoutes = 1000
 
-/** More names than any certificate has. */
-const namesMax = 100_000
+/** More SNIs than any certificate has. */
+const maxSnis = 100_000
 
+/** Reads the rows of Kong 3's entities for the Admin API, by id or by name. */
 export class EntityReader implements References {
   readonly #rows: RowReader
   protected readonly context: ModelContext
@@ -32,19 +33,19 @@ export class EntityReader implements References {
     this.context = context
   }
 
-  /** Returns a row as replies show it. */
-  async find(place: EntityScope, key: string): Promise<Row | null> {
+  /** Returns a row in the form used in responses. */
+  async find(scope: EntityScope, key: string): Promise<Row | null> {
     const id = key.toLowerCase()
-    const read = (where: Filter | null) => where && this.#rows.read(this.table(place.entity), where)
+    const read = (where: Filter | null) => where && this.#rows.read(this.table(scope.entity), where)
     // An id wins over a name, so a row with this id saves the search for the name.
-    const byId = isUuid(id) ? await read({ ...scopeOf(place), id }) : null
-    const found = byId ?? (await read(await this.whereKey(place, key)))
+    const byId = isUuid(id) ? await read({ ...scopeOf(scope), id }) : null
+    const found = byId ?? (await read(await this.whereKey(scope, key)))
     if (!found || this.isExpired(found)) return null
-    return this.show(place.entity, await this.load(place.entity, found))
+    return this.show(scope.entity, await this.load(scope.entity, found))
   }
 
   /**
-   * Returns stored rows as replies show them, without those that have expired.
+   * Returns stored rows in the form used in responses, without those that have expired.
    * @param snis  the rows of `snis` that belong to them, if they are certificates
    */
   showAll(entity: Entity, stored: readonly Row[], snis: readonly Row[]): readonly Row[] {
@@ -62,7 +63,7 @@ export class EntityReader implements References {
     return this.context.model.show(entity, row)
   }
 
-  /** Returns a stored row as the model has it. */
+  /** Converts a stored row to the model's form. */
   async load(entity: Entity, stored: Row): Promise<Row> {
     return this.#toRow(entity, stored, entity.name === 'certificates' ? await this.serverNames(stored) : [])
   }
@@ -77,45 +78,45 @@ export class EntityReader implements References {
   /** The rows of `snis` that belong to a certificate. */
   protected serverNames({ id }: Row): Promise<readonly Row[]> {
     const where = { certificate: id as string }
-    return this.#rows.listById(gatewayTables.snis, { where, after: null, size: namesMax })
+    return this.#rows.listById(gatewayTables.snis, { where, after: null, size: maxSnis })
   }
 
   /**
-   * @param key  from a path: an id, or the value of the field that the entity has for this
+   * @param key  from a path: an id, or the value of the entity's key field, such as its name
    * @returns    null for a server name that no certificate has
    * @throws {AdminError} 400 for a key that no row can have
    */
-  protected async whereKey(place: EntityScope, key: string): Promise<Filter | null> {
-    if (await this.isId(place, key)) return { ...scopeOf(place), id: key.toLowerCase() }
-    return this.whereName(place, key)
+  protected async whereKey(scope: EntityScope, key: string): Promise<Filter | null> {
+    if (await this.isId(scope, key)) return { ...scopeOf(scope), id: key.toLowerCase() }
+    return this.whereName(scope, key)
   }
 
   /**
-   * Identity providers name their users by UUIDs, so a UUID is a name if a row has this name and none has
-   * this id.
+   * Whether a key is an id. Identity providers use UUIDs as usernames, so a UUID counts as a name if a row
+   * has this name and none has this id.
    */
-  protected async isId(place: EntityScope, key: string): Promise<boolean> {
+  protected async isId(scope: EntityScope, key: string): Promise<boolean> {
     const id = key.toLowerCase()
     if (!isUuid(id)) return false
-    const table = this.table(place.entity)
-    const field = keyField(place)
-    const named = field && (await this.#rows.read(table, { ...scopeOf(place), [field]: key }))
+    const table = this.table(scope.entity)
+    const field = keyField(scope)
+    const named = field && (await this.#rows.read(table, { ...scopeOf(scope), [field]: key }))
     return !named || (await this.#rows.read(table, { id })) !== null
   }
 
-  /** Like `whereKey`, for a key that is no id. */
-  protected async whereName(place: EntityScope, name: string): Promise<Filter | null> {
-    const { entity } = place
+  /** Like `whereKey`, for a key that is not an id. */
+  protected async whereName(scope: EntityScope, name: string): Promise<Filter | null> {
+    const { entity } = scope
     if (entity.name === 'certificates') {
       const sni = await this.#rows.read(gatewayTables.snis, { name })
-      return sni && { ...scopeOf(place), id: sni.certificate as string }
+      return sni && { ...scopeOf(scope), id: sni.certificate as string }
     }
-    const field = keyField(place)
-    if (field === undefined) return refuse(invalidPrimaryKey())
-    const fault = checkConstraints(entity.fields[field] as Field, name)
-    if (fault) return refuse(invalidUniqueField(field, fault))
+    const field = keyField(scope)
+    if (field === undefined) return rejectWith(invalidPrimaryKey())
+    const error = checkConstraints(entity.fields[field] as Field, name)
+    if (error) return rejectWith(invalidUniqueField(field, error))
     const { [field]: stored = name } = entity.normalize?.({ [field]: name }) ?? {}
-    return { ...scopeOf(place), [field]: stored as string }
+    return { ...scopeOf(scope), [field]: stored as string }
   }
 
   protected table(entity: Entity): Table {
@@ -138,7 +139,7 @@ export class EntityReader implements References {
   }
 
   async protocolsOfService(id: string): Promise<readonly (readonly string[])[]> {
-    const page = { size: comparedRoutesMax, page: 1 }
+    const page = { size: maxComparedRoutes, page: 1 }
     const { rows } = await this.#rows.list(gatewayTables.routes, { service: id }, page)
     return rows.map(({ protocols }) => protocols as readonly string[])
   }

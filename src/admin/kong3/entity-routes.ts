@@ -19,11 +19,11 @@ import {
 import { rightToWrite } from './consumer-rows.ts'
 import type { EntityApi, Item, Locate } from './entity-api.ts'
 import { type EntityScope, idOf } from './entity-reader.ts'
-import { nothingFound, otherMethod, refuse } from './refusal.ts'
+import { methodNotAllowedResponse, notFoundResponse, rejectWith } from './rejections.ts'
 import { searchParameters } from './search.ts'
 
-/** Kong does not have it. */
-const missingPath = 'snis.certificate'
+/** The one reference for which Kong has no route. */
+const referenceWithoutRoute = 'snis.certificate'
 
 export function entityRoutes(
   api: EntityApi,
@@ -56,15 +56,15 @@ interface Reference {
 }
 
 function itemOf({ name }: Entity, locate: Locate): Locate<Item> {
-  return async (reader, params) => ({ place: await locate(reader, params), key: params[name] as string })
+  return async (reader, params) => ({ scope: await locate(reader, params), key: params[name] as string })
 }
 
-/** The rows that refer to the row in the path. */
+/** Routes for the rows that refer to the row in the path, such as `/services/{services}/routes`. */
 function ownedRoutes(api: EntityApi, { entity, field, other }: Reference): readonly AdminOperation[] {
   const path = `/${other.paths?.all ?? other.name}/:${other.name}/${entity.paths?.owned ?? entity.name}`
   const locate: Locate = async (reader, params): Promise<EntityScope> => {
     const parent = await reader.find({ entity: other }, params[other.name] as string)
-    return parent ? { entity, parent: { field, id: parent.id as string } } : refuse(nothingFound)
+    return parent ? { entity, parent: { field, id: parent.id as string } } : rejectWith(notFoundResponse)
   }
   const locateItem = itemOf(entity, locate)
   const lists = listRoutes(api, path, entity, locate)
@@ -72,7 +72,8 @@ function ownedRoutes(api: EntityApi, { entity, field, other }: Reference): reado
   if (!entity.isPart) return [...lists, ...items]
   return [
     ...lists,
-    // Kong's other list leaves out older rows of the same address, which cannot exist here.
+    // In Kong, `/all` also lists older targets with the same address. Those cannot exist here, so both lists
+    // are the same.
     ...lists.filter(({ method }) => method === 'get').map((route) => ({ ...route, path: `${path}/all` })),
     ...items.map((route): AdminOperation => {
       if (route.method !== 'put') return route
@@ -85,26 +86,30 @@ function ownedRoutes(api: EntityApi, { entity, field, other }: Reference): reado
   ]
 }
 
-/** The row that the row in the path refers to. It can be made here, but not deleted. */
+/**
+ * Routes for the row that the row in the path refers to, such as `/routes/{routes}/service`. It can be
+ * created here, but not deleted.
+ */
 function referenceRoutes(
   api: EntityApi,
   base: string,
   { entity, field, other }: Reference,
 ): readonly AdminOperation[] {
-  if (`${entity.name}.${field}` === missingPath) return []
+  if (`${entity.name}.${field}` === referenceWithoutRoute) return []
   const path = `${base}/${field}`
   const locate: Locate<Item> = async (reader, params) => {
     const row = await reader.find({ entity }, params[entity.name] as string)
-    return { place: { entity: other }, key: idOf(row?.[field]) ?? refuse(nothingFound) }
+    return { scope: { entity: other }, key: idOf(row?.[field]) ?? rejectWith(notFoundResponse) }
   }
   return itemRoutes(api, path, other, locate).map((item): AdminOperation => {
-    // A write finds the row in the path by any key, also a secret one, and may change it.
+    // A write looks up the row in the path by any key, even a secret one, and may change that row. So it
+    // needs write permission for both entities.
     const route = item.method === 'get' ? item : { ...item, right: rightToWrite(entity, other) }
     if (route.method === 'delete') {
       const handle: AdminOperation['handle'] = (ctx) =>
         api.write(ctx, 204, other, async (writer, params) => {
           await locate(writer, params)
-          return refuse(otherMethod)
+          return rejectWith(methodNotAllowedResponse)
         })
       return { ...route, summary: 'Always rejected', handle }
     }
@@ -112,13 +117,16 @@ function referenceRoutes(
     const handle: AdminOperation['handle'] = (ctx) =>
       api.write(ctx, 200, other, async (writer, params, body) => {
         const key = params[entity.name] as string
-        const row = (await writer.find({ entity }, key)) ?? refuse(nothingFound)
+        const row = (await writer.find({ entity }, key)) ?? rejectWith(notFoundResponse)
         const id = idOf(row[field])
         if (id !== undefined) return writer.replace({ entity: other }, id, body)
         const { id: _, ...input } = body.input
-        const made = await writer.insert({ entity: other }, { ...body, input })
-        await writer.change({ entity }, key, { input: { [field]: { id: made.id as string } }, isForm: false })
-        return made
+        const created = await writer.insert({ entity: other }, { ...body, input })
+        await writer.change({ entity }, key, {
+          input: { [field]: { id: created.id as string } },
+          isForm: false,
+        })
+        return created
       })
     return { ...route, handle }
   })
@@ -134,7 +142,7 @@ function listRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate
       summary: `Lists ${name}`,
       right: 'read',
       parameters: [...parameters, ...pageParameters, ...searchParameters],
-      responses: { 200: jsonResponse('A page of results', schemaRef(`${name}-list`)), ...refusals },
+      responses: { 200: jsonResponse('A page of results', schemaRef(`${name}-list`)), ...errorResponses },
       handle: (ctx) => api.list(ctx, locate),
     },
     {
@@ -144,7 +152,7 @@ function listRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate
       right: rightToWrite(entity),
       parameters,
       body: bodyOf(name),
-      responses: { 201: rowResponse(name, 'The new entity'), ...refusals },
+      responses: { 201: rowResponse(name, 'The new entity'), ...errorResponses },
       handle: (ctx) => api.create(ctx, entity, locate),
     },
   ]
@@ -158,14 +166,14 @@ function itemRoutes(
 ): readonly AdminOperation[] {
   const { name } = entity
   const common = { path, parameters: parentParameters(path), right: rightToWrite(entity) }
-  const found = { 200: rowResponse(name, 'The updated entity'), ...refusals }
+  const found = { 200: rowResponse(name, 'The updated entity'), ...errorResponses }
   return [
     {
       ...common,
       method: 'get',
       summary: `Retrieves one of the ${name}`,
       right: 'read',
-      responses: { 200: jsonResponse('The entity', schemaRef(name), ['ETag']), ...refusals },
+      responses: { 200: jsonResponse('The entity', schemaRef(name), ['ETag']), ...errorResponses },
       handle: (ctx) => api.read(ctx, locate),
     },
     {
@@ -188,7 +196,7 @@ function itemRoutes(
       ...common,
       method: 'delete',
       summary: `Deletes one of the ${name}`,
-      responses: { 204: { description: 'Deleted', headers: writeHeaders }, ...refusals },
+      responses: { 204: { description: 'Deleted', headers: writeHeaders }, ...errorResponses },
       handle: (ctx) => api.remove(ctx, entity, locate),
     },
   ]
@@ -200,7 +208,7 @@ export const writeHeaders: readonly ResponseHeader[] = [
   'X-Troop-Lagging',
   'X-Troop-Warning',
 ]
-const refusals = {
+const errorResponses = {
   400: 'Validation errors, by field',
   404: 'Not found',
   409: 'A unique value is already in use',

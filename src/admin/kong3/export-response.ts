@@ -9,7 +9,9 @@ import type { ConfigurationOptions, ExportedFile } from '../declarative/configur
 import type { WriteText } from '../declarative/export/export.ts'
 import { send } from '../server/reply.ts'
 
-/** Node's `fetch` waits five minutes for a response, and starts over at each interim response. */
+/**
+ * Node's `fetch` waits five minutes for a response, and restarts that timer at each interim (1xx) response.
+ */
 const interimMs = 240_000
 
 export async function sendExport<File extends ExportedFile>(
@@ -22,7 +24,7 @@ export async function sendExport<File extends ExportedFile>(
   try {
     await body.add('{"config":"')
     const file = await run((text) => body.add(JSON.stringify(text).slice(1, -1)))
-    // Without warnings, the body is that of Kong.
+    // Without warnings, the body is the same as Kong's.
     await body.add(file.warnings.length > 0 ? `","warnings":${JSON.stringify(file.warnings)}}\n` : '"}\n')
     send(ctx, 200, {})
     ctx.body = Readable.from(body.read(), { objectMode: false })
@@ -33,7 +35,10 @@ export async function sendExport<File extends ExportedFile>(
   }
 }
 
-/** Only for clients that ask, since others can take the status 102 for the final response. */
+/**
+ * Sends 102 Processing periodically. Used only for clients that request it, since others may mistake it for
+ * the final response.
+ */
 function reportProcessing(ctx: RouterContext, clock: Clock): Disposable {
   const schedule = (): Timer =>
     clock.after(interimMs, () => {

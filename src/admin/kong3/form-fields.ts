@@ -4,7 +4,7 @@ import type { Json, JsonObject } from '../../base/json.ts'
 import { badRequest } from '../server/errors.ts'
 import { checkNameParts, type Parameter } from '../server/form.ts'
 
-/** Maps, as a field may be called `__proto__`. */
+/** Uses Maps instead of objects, since a field may be called `__proto__`. */
 type Tree = Map<string, Tree | Json[]>
 
 /** @throws {AdminError} 400 for a name with more than `levelsMax` parts */
@@ -38,7 +38,7 @@ function insert(tree: Tree, [name = '', ...rest]: readonly string[], value: Json
   insert(inner, rest, value)
 }
 
-/** Names that count from 1 without a gap make a list. */
+/** Keys that count from 1 without a gap become a list. */
 function toJson(tree: Tree | Json[]): Json {
   if (Array.isArray(tree)) return tree.length === 1 ? (tree[0] as Json) : tree
   const numbers = [...tree.keys()].map(Number).sort((a, b) => a - b)

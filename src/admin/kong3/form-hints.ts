@@ -10,9 +10,9 @@ export function formHintsOf(entities: readonly Entity[], plugins: readonly Plugi
   }
 }
 
-function hintOf(fields: Fields, { usualFields, ...texts }: PluginType['about'] = {}): FormHint {
+function hintOf(fields: Fields, { usualFields, ...descriptions }: PluginType['about'] = {}): FormHint {
   return {
-    ...texts,
+    ...descriptions,
     ...(usualFields && { usual_fields: usualFields.map((name) => `config.${name}`) }),
     fields_without_effect: pathsWithoutEffect(fields),
   }

@@ -4,26 +4,35 @@ import type { Context } from 'koa'
 import { isObject, type Json, type JsonObject, tryParseJson } from '../../base/json.ts'
 import { type ParseMemory, reserveToParse } from '../../base/parsing/parse-memory.ts'
 import { decodeText, isStorable } from '../../base/text.ts'
-import { checkRoomToValidate, inputCost, type RoomCheck, readBody, readMultipart } from '../server/body.ts'
+import {
+  checkMemoryToValidate,
+  inputCost,
+  type MemoryCheck,
+  readBody,
+  readMultipart,
+} from '../server/body.ts'
 import { badRequest, unknownContentType } from '../server/errors.ts'
 import { type Parameter, parseFormBody } from '../server/form.ts'
 import type { Input } from './entity-writer.ts'
 import { nestFields } from './form-fields.ts'
 
 /** Kong has the same limit (kong/api/arguments.lua). */
-const fieldsMax = 1000
+const maxFields = 1000
 
 /** More than any entity needs. Without a limit, one request could exhaust the stack. */
-const levelsMax = 32
+const maxDepth = 32
 
 /** @throws {AdminError} 400 for a malformed body, 413 for a large one, 415 for an unknown type */
-export async function readInput(ctx: Context): Promise<Input & { readonly checkRoom: RoomCheck }> {
+export async function readInput(ctx: Context): Promise<Input & { readonly recheckMemory: MemoryCheck }> {
   const body = await readBody(ctx)
   const input = await parseInput(ctx, body)
-  return { ...input, checkRoom: checkRoomToValidate(body, ctx.parseMemory) }
+  return { ...input, recheckMemory: checkMemoryToValidate(body, ctx.parseMemory) }
 }
 
-/** Like `readInput`, for a body with configuration files. A job validates them, in its own process. */
+/**
+ * Like `readInput`, for a body with configuration files. They are validated later, by a job in a separate
+ * process.
+ */
 export async function readFilesInput(ctx: Context, bytesMax: number): Promise<Input> {
   return parseInput(ctx, await readBody(ctx, bytesMax))
 }
@@ -37,7 +46,7 @@ function parseInput(ctx: Context, body: Buffer): Input | Promise<Input> {
 }
 
 export function checkFieldCount(fields: number): void {
-  if (fields > fieldsMax) throw badRequest('Too many arguments')
+  if (fields > maxFields) throw badRequest('Too many arguments')
 }
 
 type Parser = (body: Buffer, type: string, memory: ParseMemory) => Input | Promise<Input>
@@ -56,7 +65,7 @@ const parsers: readonly (readonly [media: string, Parser])[] = [
 
 function formInput(parameters: readonly Parameter[]): Input {
   checkFieldCount(parameters.length)
-  const input = nestFields(parameters, levelsMax)
+  const input = nestFields(parameters, maxDepth)
   checkValue(input)
   return { input, isForm: true }
 }
@@ -72,7 +81,7 @@ function parseJson(body: Buffer, memory: ParseMemory): JsonObject {
   return json
 }
 
-/** curl calls all that it sends a form, unless it is told otherwise. */
+/** curl labels every body as a form by default, so detect JSON that was sent without its Content-Type. */
 function formText(body: Buffer): string {
   const text = textOf(body)
   if (/^\s*\{/.test(text)) throw badRequest('The body is JSON: send it with "Content-Type: application/json"')
@@ -85,9 +94,12 @@ function textOf(body: Buffer): string {
   return text
 }
 
-/** Postgres refuses some texts, which would be reported as a failure of the datastore. */
+/**
+ * Rejects strings that Postgres cannot store, which would otherwise be reported as a datastore failure. Also
+ * limits nesting.
+ */
 function checkValue(value: Json, level = 0): void {
-  if (level > levelsMax) throw badRequest(`Nested more than ${levelsMax} levels deep`)
+  if (level > maxDepth) throw badRequest(`Nested more than ${maxDepth} levels deep`)
   if (typeof value === 'string' && !isStorable(value))
     throw badRequest('The body contains a character that cannot be stored: NUL or an unpaired surrogate')
   if (typeof value !== 'object' || value === null) return

@@ -18,8 +18,8 @@ export function kongSettings(configuration: JsonObject, database: 'off' | 'postg
     proxy_listeners: proxy,
     stream_listen: stream.map(({ listener }) => listener),
     stream_listeners: stream,
-    // Kong's Ingress Controller chooses by these two what it sends. With `postgres`, it writes to one node
-    // alone.
+    // Kong's Ingress Controller uses `database` and `router_flavor` to decide what to send. With `postgres`,
+    // it writes to only one node.
     database,
     router_flavor: 'traditional_compatible',
     ...(isObject(configuration.postgres) && postgresSettings(configuration.postgres)),
@@ -31,7 +31,9 @@ function listenersOf(plain: Json | undefined, secure: Json | undefined): Listene
   return [...entriesOf(plain, []), ...entriesOf(secure, ['ssl'])]
 }
 
-/** Each flag is also a field. `off` has no entries. */
+/**
+ * Parses a listen setting. Each flag, such as `ssl`, also becomes a boolean field. `off` gives an empty list.
+ */
 function entriesOf(setting: Json | undefined, implied: readonly string[]): Listener[] {
   return splitList(typeof setting === 'string' ? setting : '').flatMap((entry) => {
     const [text = '', ...written] = entry.split(' ')

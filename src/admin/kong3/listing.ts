@@ -1,37 +1,37 @@
-// Pages of rows: `size`, `offset` and `tags`, and the address of the next page.
+// Pages of rows: `size`, `offset` and `tags`, and the URL of the next page.
 import type { Context } from 'koa'
 import { z } from 'zod'
 import { type Json, type JsonObject, tryParseJson } from '../../base/json.ts'
 import type { IdPage } from '../../datastore/rows/store.ts'
 import { invalidOption } from '../../model/errors.ts'
-import { refuse } from './refusal.ts'
+import { rejectWith } from './rejections.ts'
 
-const sizeDefault = 100
-const sizeMax = 1000
-const tagsMax = 5
+const defaultPageSize = 100
+const maxPageSize = 1000
+const maxTags = 5
 
-/** Of several parameters with one name, the first counts. */
+/** Returns the query parameters. If a name is repeated, the first value is used. */
 export function queryOf({ query }: Context): Readonly<Record<string, string | undefined>> {
   return Object.fromEntries(Object.entries(query).map(([name, value]) => [name, [value].flat()[0]]))
 }
 
-/** `a,b` asks for both tags, `a/b` for any. */
+/** `a,b` requires both tags, and `a/b` requires either. */
 export function parseTags(ctx: Context): IdPage['tags'] {
   const { tags: text } = queryOf(ctx)
   if (text === undefined) return undefined
-  const refuseTags = (reason: string) => refuse(invalidOption('tags', reason))
-  if (text === '') return refuseTags('cannot be null')
+  const rejectTags = (reason: string) => rejectWith(invalidOption('tags', reason))
+  if (text === '') return rejectTags('cannot be null')
   const isAny = text.includes('/')
   const tags = text.split(isAny ? '/' : ',')
-  if (isAny && (text.includes(',') || tags.includes(''))) return refuseTags('invalid filter syntax')
-  if (tags.length > tagsMax) return refuseTags(`cannot query more than ${tagsMax} tags`)
+  if (isAny && (text.includes(',') || tags.includes(''))) return rejectTags('invalid filter syntax')
+  if (tags.length > maxTags) return rejectTags(`cannot query more than ${maxTags} tags`)
   return isAny ? { some: tags } : { every: tags }
 }
 
 /**
  * Returns the body of a page.
- * @param last   names the end of the page to the next request; null for the last page
- * @param names  parameters that the address of the next page repeats
+ * @param last   the cursor from which the next request continues; null for the last page
+ * @param names  the query parameters to repeat in the URL of the next page
  */
 export function pageBody(
   ctx: Context,
@@ -50,18 +50,18 @@ export function pageBody(
 
 export function parseSize(ctx: Context): number {
   const { size: text } = queryOf(ctx)
-  if (text === undefined) return sizeDefault
+  if (text === undefined) return defaultPageSize
   const size = text.trim() === '' ? Number.NaN : Number(text)
-  const refuseSize = (message: string) =>
-    refuse({ status: 400, body: { code: 9, name: 'invalid size', message } })
-  if (Number.isNaN(size)) return refuseSize('size must be a number')
-  const isValid = Number.isInteger(size) && size >= 1 && size <= sizeMax
-  return isValid ? size : refuseSize(`size must be an integer between 1 and ${sizeMax}`)
+  const rejectSize = (message: string) =>
+    rejectWith({ status: 400, body: { code: 9, name: 'invalid size', message } })
+  if (Number.isNaN(size)) return rejectSize('size must be a number')
+  const isValid = Number.isInteger(size) && size >= 1 && size <= maxPageSize
+  return isValid ? size : rejectSize(`size must be an integer between 1 and ${maxPageSize}`)
 }
 
 /**
- * Returns what `pageBody` was told; null without an offset.
- * @param isValid  of a parsed offset
+ * Decodes the cursor that `pageBody` encoded as `offset`. Returns null if the request has no offset.
+ * @param isValid  validates the decoded cursor
  */
 export function parseOffset(
   ctx: Context,
@@ -73,7 +73,7 @@ export function parseOffset(
   if (last && isValid(last)) return last
   const reason = /^[\w+/-]*={0,2}$/.test(offset) ? 'bad json encoding' : 'bad base64 encoding'
   const message = `'${offset}' is not a valid offset: ${reason}`
-  return refuse({ status: 400, body: { code: 7, name: 'invalid offset', message } })
+  return rejectWith({ status: 400, body: { code: 7, name: 'invalid offset', message } })
 }
 
 function parseList(offset: string): readonly Json[] | undefined {

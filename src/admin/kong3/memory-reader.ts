@@ -1,5 +1,5 @@
-// Reads for the warnings of a write. They come from the tables that the node has in memory, where that is
-// cheaper than a statement.
+// Reads the rows needed for the warnings of a write. Uses the tables that the node has preloaded in memory
+// where that is cheaper than a query.
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import type { RowReader } from '../../datastore/rows/store.ts'
 import type { Table } from '../../model/tables/define.ts'
@@ -7,16 +7,16 @@ import type { Table } from '../../model/tables/define.ts'
 export type NeighbourReader = Pick<RowReader, 'listById' | 'countUpTo' | 'distinct'>
 
 /** Returns the rows that `Table.whole` describes, by id; undefined while the node lacks them. */
-export type WholeTables = (table: Table) => ReadonlyMap<string, Row> | undefined
+export type PreloadedTables = (table: Table) => ReadonlyMap<string, Row> | undefined
 
 /** Memory has no indexes, so the datastore finds the rows of a larger table faster. */
-const scannedMax = 5000
+const maxScannedRows = 5000
 
 /** Memory lacks the plugins of consumers, so a filter that names a consumer goes to the store. */
-export function memoryReader(wholeTables: WholeTables, store: NeighbourReader): NeighbourReader {
+export function memoryReader(preloadedTables: PreloadedTables, store: NeighbourReader): NeighbourReader {
   const rowsOf = (table: Table) => {
-    const rows = wholeTables(table)
-    return rows && rows.size <= scannedMax ? [...rows.values()] : undefined
+    const rows = preloadedTables(table)
+    return rows && rows.size <= maxScannedRows ? [...rows.values()] : undefined
   }
   return {
     async listById(table, page) {
@@ -33,7 +33,7 @@ export function memoryReader(wholeTables: WholeTables, store: NeighbourReader): 
         .slice(0, size)
     },
     async countUpTo(table, rowsMax) {
-      const rows = wholeTables(table)
+      const rows = preloadedTables(table)
       return rows ? Math.min(rows.size, rowsMax) : store.countUpTo(table, rowsMax)
     },
     async distinct(table, column) {
@@ -45,10 +45,12 @@ export function memoryReader(wholeTables: WholeTables, store: NeighbourReader): 
   }
 }
 
-/** As the operator `@>` of Postgres. */
-function contains(whole: Json | undefined, part: Json): boolean {
+/** Works like the Postgres containment operator `@>`. */
+function contains(container: Json | undefined, part: Json): boolean {
   if (Array.isArray(part))
-    return Array.isArray(whole) && part.every((one) => whole.some((other) => contains(other, one)))
-  if (!isObject(part)) return whole === part
-  return isObject(whole) && Object.entries(part).every(([name, value]) => contains(whole[name], value))
+    return Array.isArray(container) && part.every((one) => container.some((other) => contains(other, one)))
+  if (!isObject(part)) return container === part
+  return (
+    isObject(container) && Object.entries(part).every(([name, value]) => contains(container[name], value))
+  )
 }

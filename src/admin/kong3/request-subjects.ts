@@ -1,4 +1,5 @@
-// The subjects of a write request, which order it with other requests for the same row.
+// Computes the lock keys ("subjects") of a write request, which serialize it with other requests for the same
+// row.
 import { unescape as unescapePath } from 'node:querystring'
 import type { RouterContext } from '@koa/router'
 import type { JsonObject } from '../../base/json.ts'
@@ -8,13 +9,13 @@ import { subjectOf, subjectsOf } from '../../model/tables/subjects.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
 
 /** Each subject takes a slot in the server's lock table, which has 64 per connection by default. */
-const itemKeysMax = 16
+const maxItemKeys = 16
 
 /**
- * The path of a row is a subject, and the only one that nodes before 0.8.0 lock. So is the whole of a POST if
- * the row has a unique key that is no subject: unique constraints are deferrable, so concurrent inserts of
- * one value could otherwise deadlock. Other equal POSTs, such as those that generate keys, can share a
- * commit.
+ * The path of a row is a subject, and the only one that nodes before 0.8.0 lock. The entire POST request is a
+ * subject too if the row has a unique key that is not itself a subject: unique constraints are deferrable, so
+ * concurrent inserts of one value could otherwise deadlock. Other equal POSTs, such as those that generate
+ * keys, can share a commit.
  *
  * @param itemField  the field of a POST's body whose values complete the paths of the new rows
  */
@@ -27,19 +28,19 @@ export function requestSubjects(
   const table = tableOf(entity)
   const key = params[entity.name]
   const serverNames = entity.name === 'certificates' ? keysIn([key, input.snis]) : []
-  const ofValues = [
+  const valueSubjects = [
     ...subjectsOf(table, input),
     ...serverNames.map((name) => subjectOf(gatewayTables.snis, name)),
   ]
   const plainPath = unescapePath(path).replace(/\/$/, '')
   if (method === 'POST') {
     const itemPaths = keysIn([itemField && input[itemField]]).map((item) => `${plainPath}/${item}`)
-    const whole = hasOtherKeys(entity) ? [`request ${path} ${JSON.stringify(input)}`] : []
-    return [...whole, ...itemPaths, ...ofValues]
+    const requestSubject = hasOtherKeys(entity) ? [`request ${path} ${JSON.stringify(input)}`] : []
+    return [...requestSubject, ...itemPaths, ...valueSubjects]
   }
   // A name that is unique only within its parent, such as an ACL group, is shared by many rows.
   const isKey = key !== undefined && (entity.keyWithin === undefined || isUuid(key.toLowerCase()))
-  return [...new Set([path, plainPath]), ...(isKey ? [subjectOf(table, key)] : []), ...ofValues]
+  return [...new Set([path, plainPath]), ...(isKey ? [subjectOf(table, key)] : []), ...valueSubjects]
 }
 
 /** @param values  strings, lists of strings, or invalid input */
@@ -47,7 +48,7 @@ function keysIn(values: readonly unknown[]): string[] {
   return values
     .flat()
     .filter((key) => typeof key === 'string')
-    .slice(0, itemKeysMax)
+    .slice(0, maxItemKeys)
 }
 
 function hasOtherKeys({ uniqueTogether, fields }: Entity): boolean {

@@ -1,5 +1,5 @@
-// Lists with `search` or `sort`, which Kong does not have. They take further filters, count their rows, and
-// their `offset` is the number of rows to skip.
+// List requests with `search` or `sort`, which Kong does not have. They accept extra filters and return a
+// total, and their `offset` is the number of rows to skip.
 import type { Context } from 'koa'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { isStorable } from '../../base/text.ts'
@@ -12,7 +12,7 @@ import type { ActivityView } from '../server/activity-view.ts'
 import { count, type Parameter, queryParameter, text } from '../server/admin-operation.ts'
 import { parseWords } from '../server/parameters.ts'
 import { queryOf } from './listing.ts'
-import { refuse } from './refusal.ts'
+import { rejectWith } from './rejections.ts'
 
 export const searchParameters: readonly Parameter[] = [
   queryParameter('search', 'words that names, hosts, paths or tags must contain; adds `total`', text),
@@ -33,36 +33,39 @@ export const searchParameters: readonly Parameter[] = [
   ),
 ]
 
-/** In the order in which they name a row. */
+/** The fields that can serve as a row's name, in order of preference. */
 const namingFields = ['name', 'username', 'target', 'group', 'custom_id', 'instance_name']
 const searchedFields = [...namingFields, 'host', 'hosts', 'paths', 'expression', 'methods', 'tags']
-/** By entity, since a custom credential may have a secret in a field with such a name. */
-const furtherFields: Readonly<Record<string, readonly string[]>> = { vaults: ['prefix'], keys: ['kid'] }
+/**
+ * Extra fields to search. Listed per entity, since a custom credential may keep a secret in a field with the
+ * same name.
+ */
+const extraSearchedFields: Readonly<Record<string, readonly string[]>> = { vaults: ['prefix'], keys: ['kid'] }
 
-const owner = (own: string, entity: keyof typeof gatewayTables, column: string) => ({
+const parentRelation = (own: string, entity: keyof typeof gatewayTables, column: string) => ({
   own,
   entity: gatewayTables[entity],
   other: 'id',
   column,
 })
-const parts = (other: string, entity: keyof typeof gatewayTables, column: string) => ({
+const childRelation = (other: string, entity: keyof typeof gatewayTables, column: string) => ({
   own: 'id',
   entity: gatewayTables[entity],
   other,
   column,
 })
 
-/** Rows are also found by the names of these others. */
+/** A search also matches a row by the names of these related rows. */
 const relatedRows: Readonly<Record<string, SearchRequest['related']>> = {
-  routes: [owner('service', 'services', 'name')],
+  routes: [parentRelation('service', 'services', 'name')],
   plugins: [
-    owner('route', 'routes', 'name'),
-    owner('service', 'services', 'name'),
-    owner('consumer', 'consumers', 'username'),
-    owner('consumer_group', 'consumer_groups', 'name'),
+    parentRelation('route', 'routes', 'name'),
+    parentRelation('service', 'services', 'name'),
+    parentRelation('consumer', 'consumers', 'username'),
+    parentRelation('consumer_group', 'consumer_groups', 'name'),
   ],
-  certificates: [parts('certificate', 'snis', 'name')],
-  upstreams: [parts('upstream', 'targets', 'target')],
+  certificates: [childRelation('certificate', 'snis', 'name')],
+  upstreams: [childRelation('upstream', 'targets', 'target')],
 }
 
 export function isSearch(ctx: Context): boolean {
@@ -78,21 +81,23 @@ export async function parseSearch(
 ): Promise<Omit<SearchRequest, 'where' | 'tags' | 'size'>> {
   const query = queryOf(ctx)
   const { search = '', sort = '', offset = '0', errors } = query
-  if (!isStorable(search)) refuse(invalidOption('search', 'must not contain NUL'))
+  if (!isStorable(search)) rejectWith(invalidOption('search', 'must not contain NUL'))
   if (!/^\d{1,15}$/.test(offset))
-    refuse(invalidOption('offset', 'must be a number when used with search or sort'))
+    rejectWith(invalidOption('offset', 'must be a number when used with search or sort'))
   const isRoutes = entity.name === 'routes'
   const byTraffic = isRoutes && sort === 'traffic'
   const request = {
     words: parseWords(search),
-    columns: searchedFields.concat(furtherFields[entity.name] ?? []).filter((name) => name in entity.fields),
+    columns: searchedFields
+      .concat(extraSearchedFields[entity.name] ?? [])
+      .filter((name) => name in entity.fields),
     related: relatedRows[entity.name] ?? [],
-    oneOf: parseChoices(entity, query),
+    oneOf: parseIdFilters(entity, query),
     sort: parseSort(entity, byTraffic ? '' : sort),
     skipped: Number(offset),
   }
   if (errors !== undefined && !(isRoutes && /^\d+(\.\d+)?$/.test(errors)))
-    refuse(invalidOption('errors', 'must be a number, and applies only to routes'))
+    rejectWith(invalidOption('errors', 'must be a number, and applies only to routes'))
   if (!byTraffic && errors === undefined) return request
   const { data } = await activity.routeTraffic()
   const failing = data.filter((route) => (100 * route.errors) / route.requests > Number(errors))
@@ -104,13 +109,13 @@ export async function parseSearch(
   }
 }
 
-function parseChoices({ fields }: Entity, query: ReturnType<typeof queryOf>): SearchRequest['oneOf'] {
+function parseIdFilters({ fields }: Entity, query: ReturnType<typeof queryOf>): SearchRequest['oneOf'] {
   const names = Object.keys(fields).filter((name) => name === 'id' || fields[name]?.type === 'foreign')
   const choices = names.flatMap((name) => {
     const given = query[name]?.toLowerCase()
     if (given === undefined) return []
     const ids = given === 'null' ? null : given.split(',').filter((id) => id !== '')
-    if (ids && !ids.every(isUuid)) refuse(invalidOption(name, 'must be comma-separated ids, or null'))
+    if (ids && !ids.every(isUuid)) rejectWith(invalidOption(name, 'must be comma-separated ids, or null'))
     return [[name, ids] as const]
   })
   return Object.fromEntries(choices)
@@ -121,7 +126,7 @@ function parseSort({ fields }: Entity, given: string): SearchRequest['sort'] {
     (name) => name in fields,
   )
   const column = given.replace(/^-/, '') || (allowed[0] as string)
-  if (!allowed.includes(column)) refuse(invalidOption('sort', `expected one of: ${allowed.join(', ')}`))
+  if (!allowed.includes(column)) rejectWith(invalidOption('sort', `expected one of: ${allowed.join(', ')}`))
   return { column, isDescending: given.startsWith('-') }
 }
 

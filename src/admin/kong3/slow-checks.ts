@@ -1,6 +1,7 @@
-// Keeps slow checks, such as the compilation of an OpenAPI document, out of a write's transaction. There they
-// would hold up other writes, and Postgres would end the idle transaction. A check cannot simply run first,
-// because a PATCH needs the stored row. So the first attempt is rolled back when it meets a check.
+// Keeps slow checks, such as compiling an OpenAPI document, out of a write's transaction, where they would
+// block other writes and Postgres would terminate the idle transaction. A check cannot simply run first,
+// because a PATCH needs the stored row. So when an attempt reaches an unprepared check, it is rolled back,
+// the check runs, and the transaction is retried.
 
 class NotPrepared extends Error {}
 
@@ -8,7 +9,7 @@ class NotPrepared extends Error {}
 export class SlowChecks {
   /** By key. Each function keeps its input alive, and with it the cached result. */
   readonly #prepared = new Map<string, () => Promise<unknown>>()
-  #missing: (() => Promise<unknown>) | undefined
+  #pendingCheck: (() => Promise<unknown>) | undefined
 
   /** Runs `transact` until all of its checks have been prepared. */
   async around<T>(transact: () => Promise<T>): Promise<T> {
@@ -17,7 +18,7 @@ export class SlowChecks {
         return await transact()
       } catch (error) {
         if (!(error instanceof NotPrepared)) throw error
-        await this.#missing?.()
+        await this.#pendingCheck?.()
       }
   }
 
@@ -25,7 +26,7 @@ export class SlowChecks {
   readonly require = (key: string, prepare: () => Promise<unknown>): void => {
     if (this.#prepared.has(key)) return
     this.#prepared.set(key, prepare)
-    this.#missing = prepare
+    this.#pendingCheck = prepare
     throw new NotPrepared()
   }
 }

@@ -1,4 +1,5 @@
-// Reads the stored rows that bear on a written row, and checks whether that row can work beside them.
+// Finds the warnings for an Admin API write: reads the stored rows related to the written row, and checks
+// whether it can work together with them.
 import { isIP } from 'node:net'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { nearest } from '../../base/text.ts'
@@ -17,10 +18,10 @@ import { prefersSameZone } from '../../model/zone-tags.ts'
 import type { NeighbourReader } from './memory-reader.ts'
 
 /**
- * A larger table is read only by its indexes, or the time to fill it would grow with the square of its size.
- * Checks that need all of its rows are then left out, since a part of them would give false warnings.
+ * A table with more rows is only read through its indexes, or filling it would take quadratic time. Checks
+ * that need all of its rows are then skipped, since a subset would give false warnings.
  */
-const rowsMax = 1000
+const maxScannedRows = 1000
 
 const forAllCallers = { consumer: null }
 
@@ -34,30 +35,30 @@ export async function findWriteWarnings(
   const kind = checkedKinds.find((name) => gatewayTables[name].name === last?.entity)
   if (!last || !kind || last.operation === 'delete') return []
   const { row } = last
-  const neighbours = new Neighbours(store, row)
-  if (kind === 'services') await neighbours.readForService(row as ServiceRow)
-  if (kind === 'routes') await neighbours.readForRoute(row as RouteRow)
-  if (kind === 'plugins') await neighbours.readForPlugin(row as PluginRow, model)
-  if (kind === 'upstreams') await neighbours.readTargets([row])
-  if (kind === 'upstreams' && verifiesProbes(row) && (await neighbours.maySearch('services')))
-    await neighbours.read('services', { host: String(row.name) })
+  const related = new RelatedRows(store, row)
+  if (kind === 'services') await related.readForService(row as ServiceRow)
+  if (kind === 'routes') await related.readForRoute(row as RouteRow)
+  if (kind === 'plugins') await related.readForPlugin(row as PluginRow, model)
+  if (kind === 'upstreams') await related.readTargets([row])
+  if (kind === 'upstreams' && verifiesProbes(row) && (await related.isSmallEnoughToScan('services')))
+    await related.read('services', { host: String(row.name) })
   if (kind === 'targets')
-    await neighbours.readTargets(await neighbours.read('upstreams', { id: String(row.upstream) }))
+    await related.readTargets(await related.read('upstreams', { id: String(row.upstream) }))
   const check = () => {
     const rows = new CheckedRows({
-      rowsOf: (wanted) => [...neighbours.of(wanted), ...(wanted === kind ? [row] : [])],
+      rowsOf: (wanted) => [...related.of(wanted), ...(wanted === kind ? [row] : [])],
       isWritten: (one) => one === row,
       nameOf: ({ name, id }) => String(name ?? id),
     })
     return findEntityWarnings(rows, model)
   }
-  // Disabled services can only take warnings away, so a sound write does not read them.
+  // Disabled services can only remove warnings, so they are read only if there are any.
   if (check().length === 0) return []
-  if (await neighbours.maySearch('services')) await neighbours.read('services', { enabled: false })
+  if (await related.isSmallEnoughToScan('services')) await related.read('services', { enabled: false })
   return check().map(({ path, message, hint }) => ({ path, message: `${message}; ${hint}` }))
 }
 
-class Neighbours {
+class RelatedRows {
   readonly #store: NeighbourReader
   readonly #written: Row
   readonly #rows = new Map(checkedKinds.map((kind) => [kind, new Map<unknown, Row>()]))
@@ -71,8 +72,8 @@ class Neighbours {
     return [...(this.#rows.get(kind)?.values() ?? [])]
   }
 
-  async maySearch(kind: CheckedKind): Promise<boolean> {
-    return (await this.#store.countUpTo(gatewayTables[kind], rowsMax + 1)) <= rowsMax
+  async isSmallEnoughToScan(kind: CheckedKind): Promise<boolean> {
+    return (await this.#store.countUpTo(gatewayTables[kind], maxScannedRows + 1)) <= maxScannedRows
   }
 
   async read(kind: CheckedKind, where: Filter, containing: JsonObject = {}): Promise<readonly Row[]> {
@@ -80,7 +81,7 @@ class Neighbours {
       where,
       containing,
       after: null,
-      size: rowsMax,
+      size: maxScannedRows,
     })
     for (const row of rows) if (row.id !== this.#written.id) this.#rows.get(kind)?.set(row.id, row)
     return rows
@@ -88,9 +89,9 @@ class Neighbours {
 
   async readForService({ host }: ServiceRow): Promise<void> {
     if (isIP(host) || (await this.read('upstreams', { name: host })).length > 0) return
-    if (!(await this.maySearch('upstreams'))) return
+    if (!(await this.isSmallEnoughToScan('upstreams'))) return
     const name = nearest(host, await this.#store.distinct(gatewayTables.upstreams, 'name'))
-    if (!name || !(await this.maySearch('services'))) return
+    if (!name || !(await this.isSmallEnoughToScan('services'))) return
     if ((await this.read('services', { host: name })).length > 0) return
     await this.read('upstreams', { name })
     await this.read('plugins', { name: 'canary' }, { config: { upstream_host: name } })
@@ -99,14 +100,15 @@ class Neighbours {
   async readTargets([upstream]: readonly Row[]): Promise<void> {
     if (!upstream || !prefersSameZone(upstream)) return
     const targets = await this.read('targets', { upstream: String(upstream.id) })
-    if (targets.length === rowsMax) this.#rows.clear()
+    if (targets.length === maxScannedRows) this.#rows.clear()
   }
 
   async readForRoute(route: RouteRow): Promise<void> {
-    if (isStreamRoute(route) && (await this.maySearch('plugins')))
+    if (isStreamRoute(route) && (await this.isSmallEnoughToScan('plugins')))
       await this.#readPlugins(forAllCallers, route.id, route.service)
-    if (!(await this.maySearch('routes'))) return
-    // Routes that differ only in their methods are read too, since one of them may take the preflights.
+    if (!(await this.isSmallEnoughToScan('routes'))) return
+    // Routes that differ only in their methods are read too, since one of them may handle the CORS preflight
+    // requests.
     const compared = routeConditions.filter((name) => name !== 'methods' && typeof route[name] === 'object')
     const conditions = compared
       .map((name) => [name, route[name] ?? {}] as const)
@@ -129,12 +131,12 @@ class Neighbours {
       )
       if (consumer) await this.read('plugins', { name, consumer })
     } else if (isCors(plugin)) {
-      if (!(await this.maySearch('routes'))) return
+      if (!(await this.isSmallEnoughToScan('routes'))) return
       if (!((await this.read('routes', scope)) as readonly RouteRow[]).some(lacksOptions)) return
       await this.#readPreflightRoutes()
     } else if (failsOnStreams(plugin, model.streamRoleOf(name))) {
       if (route || service) await this.read('routes', scope)
-      else if (await this.maySearch('routes'))
+      else if (await this.isSmallEnoughToScan('routes'))
         for (const protocol of ['tcp', 'tls', 'tls_passthrough'])
           await this.read('routes', scope, { protocols: [protocol] })
     }

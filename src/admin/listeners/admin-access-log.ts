@@ -41,10 +41,10 @@ export class AdminAccessLog {
   }
 
   /**
-   * Logs a request that node:http could not read.
-   * @param response  as it was sent, with its head
+   * Logs a request that node:http could not parse.
+   * @param response  the raw response that was sent, including its status line and headers
    */
-  refused(socket: Socket, error: Error, response: string): void {
+  logUnparsable(socket: Socket, error: Error, response: string): void {
     const [head = '', body = ''] = response.split('\r\n\r\n')
     this.#log.logRejected(
       masked(unparsedHead(error)),
@@ -59,7 +59,10 @@ function masked(head: RequestHead): RequestHead {
   return { ...head, target: head.target && loggedPath(head.target) }
 }
 
-/** @param written  stands in for the length of a stream, although it includes head and framing */
+/**
+ * @param written  bytes written to the socket; used as an estimate for a stream, although it includes headers
+ *   and framing
+ */
 function bodyBytesOf({ method, res, response, status }: Context, written: number): number {
   if (method === 'HEAD' || !res.headersSent || status === 204 || status === 304) return 0
   return response.length ?? written

@@ -10,21 +10,24 @@ import { DataRateMonitor, type MinDataRate } from '../../proxy/inbound/data-rate
 import type { AdminAccessLog } from './admin-access-log.ts'
 
 export interface AdminLimits {
-  /** How long clients may keep an idle connection, as told in `Keep-Alive`. */
+  /** How long clients may keep an idle connection, as advertised in `Keep-Alive`. */
   readonly idleMs: number
-  /** From the first byte of a request to the end of its headers, and to its end. */
+  /**
+   * Timeouts from the first byte of a request: `headMs` to the end of its headers, and `requestMs` to the end
+   * of its body.
+   */
   readonly headMs: number
   readonly requestMs: number
   /** Minimum rate at which a client reads a response. */
   readonly download: MinDataRate
-  /** On all listeners together. */
+  /** The total for all listeners. */
   readonly connectionsMax: number
   /** Concurrent requests; further ones wait unread. Event streams count too. */
   readonly requestsMax: number
 }
 
 /**
- * Idle connections stay open for this much longer than clients are told. After a stall, timers run before
+ * Idle connections stay open for this much longer than advertised. After a stall, timers run before
  * reads, so a connection could be closed with a request that arrived in time.
  */
 const idleExtraMs = 30_000
@@ -65,7 +68,7 @@ export class AdminClients {
   readonly #accessLog: AdminAccessLog | undefined
   readonly #logThrottle: LogThrottle
   readonly #limiter: ConcurrencyLimiter
-  /** Sorted by age. */
+  /** Ordered from oldest to newest. */
   readonly #clients = new Map<Socket, Client>()
   #sweep: Timer | undefined
 
@@ -138,10 +141,10 @@ export class AdminClients {
       response.once('close', () => socket.destroySoon())
       return
     }
-    const refusal = refusalFor(error.code)
-    // An open request gets a line of its own.
-    if (socket.writable && !client?.requests) this.#accessLog?.refused(socket, error, refusal)
-    if (socket.writable && !response?.headersSent) socket.write(refusal)
+    const errorResponse = errorResponseFor(error.code)
+    // A request in progress is logged by the access log middleware instead.
+    if (socket.writable && !client?.requests) this.#accessLog?.logUnparsable(socket, error, errorResponse)
+    if (socket.writable && !response?.headersSent) socket.write(errorResponse)
     socket.destroy()
   }
 
@@ -156,9 +159,9 @@ export class AdminClients {
   }
 
   #check(socket: Socket, dataRate: DataRateMonitor, now: number): void {
-    const taken = socket.bytesWritten - socket.writableLength
-    if (socket.writableLength === 0) dataRate.restart(taken, now)
-    else if (dataRate.isTooSlow(taken, now, this.#limits.download))
+    const bytesSent = socket.bytesWritten - socket.writableLength
+    if (socket.writableLength === 0) dataRate.restart(bytesSent, now)
+    else if (dataRate.isTooSlow(bytesSent, now, this.#limits.download))
       this.#disconnect(socket, 'reads its response too slowly')
   }
 
@@ -172,10 +175,10 @@ export class AdminClients {
 }
 
 /**
- * Returns the response to a request that node:http cannot read. curl sends `-G -d username=café` as it is
- * typed.
+ * Returns the raw response to a request that node:http cannot parse. An invalid URL gets an explanation,
+ * because curl sends `-G -d username=café` without encoding it.
  */
-function refusalFor(code = ''): string {
+function errorResponseFor(code = ''): string {
   const head = `HTTP/1.1 ${statuses[code] ?? '400 Bad Request'}\r\nConnection: close\r\n`
   if (code !== 'HPE_INVALID_URL') return `${head}\r\n`
   const body = '{"message":"The URL is not valid: non-ASCII characters must be percent-encoded"}\n'

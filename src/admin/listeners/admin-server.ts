@@ -15,13 +15,13 @@ import type { AccessLog } from '../../proxy/access-log/access-log.ts'
 import { trustRule } from '../../proxy/http/client-address.ts'
 import { ProxyProtocol } from '../../proxy/inbound/proxy-protocol.ts'
 import { createTlsServer, setCertificate, type TlsPolicy } from '../../proxy/inbound/tls-server.ts'
+import type { AccessControlOptions } from '../server/access-control.ts'
 import { EventStreams } from '../server/event-streams.ts'
-import type { GuardOptions } from '../server/guard.ts'
 import { TokenConnections } from '../server/token-connections.ts'
 import { AdminAccessLog } from './admin-access-log.ts'
 import { AdminClients, type AdminLimits, adminLimits } from './admin-clients.ts'
 
-/** Grace period of open requests at a stop. A write takes a few milliseconds. */
+/** How long open requests may continue during shutdown. A write takes a few milliseconds. */
 const graceMs = 2000
 
 /** Interval at which node:http checks for slow requests. */
@@ -30,7 +30,7 @@ const checkEveryMs = 5000
 /** An Admin API without its event streams, which survive a reload. */
 export interface AdminSetup
   extends Pick<
-    GuardOptions,
+    AccessControlOptions,
     'tokens' | 'readTokens' | 'requiresToken' | 'users' | 'origins' | 'logger' | 'clock'
   > {
   readonly tlsPolicy: TlsPolicy
@@ -41,7 +41,7 @@ export interface AdminSetup
   readonly createApp: (streams: EventStreams) => Koa
 }
 
-/** The access rules of a server that only answers probes, for which nobody needs a token. */
+/** The access rules of a server that only serves health probes, which need no token. */
 export const openToAll = {
   tokens: [],
   readTokens: [],
@@ -54,7 +54,7 @@ export class AdminServer {
   readonly #servers: Server[] = []
   readonly #tlsServers: TlsServer[] = []
   readonly #proxyProtocols: ProxyProtocol[] = []
-  /** All TCP connections. node:http does not know a connection before its TLS handshake is complete. */
+  /** All TCP connections. node:http does not track a connection before its TLS handshake is complete. */
   readonly #sockets = new Set<Socket>()
   readonly #limits: AdminLimits
   readonly #clock: Clock
@@ -64,10 +64,10 @@ export class AdminServer {
   readonly #clients: AdminClients
   readonly #accessLog: AdminAccessLog | undefined
   #setup: AdminSetup
-  #pair: KeyPair | undefined
+  #keyPair: KeyPair | undefined
   #app: RequestListener
 
-  /** @param pair  for HTTPS; undefined without it */
+  /** @param pair  the certificate and key for HTTPS, if any */
   constructor(setup: AdminSetup, pair?: KeyPair, limits: Partial<AdminLimits> = {}) {
     this.#clock = setup.clock
     this.#logger = setup.logger
@@ -76,12 +76,14 @@ export class AdminServer {
     this.#accessLog = setup.accessLog && new AdminAccessLog(setup.accessLog, setup.clock)
     this.#setup = setup
     this.#app = this.#createApp(setup)
-    this.#pair = pair
+    this.#keyPair = pair
     this.#limits = { ...adminLimits, ...limits }
     this.#clients = new AdminClients(setup.clock, setup.logger, this.#limits, this.#accessLog)
   }
 
-  /** Opens one more port, and returns the bound address. A listener with `ssl` needs a pair. */
+  /**
+   * Opens one more port, and returns the bound address. A listener with `ssl` needs a certificate and key.
+   */
   start(listener: Listener): Promise<Address> {
     const options = { connectionsCheckingInterval: Math.min(checkEveryMs, this.#limits.headMs / 4) }
     const server = listener.ssl ? this.#createTlsServer(options) : http.createServer(options)
@@ -105,7 +107,7 @@ export class AdminServer {
   reload(setup: AdminSetup, pair?: KeyPair): void {
     this.#app = this.#createApp(setup)
     if (pair) for (const server of this.#tlsServers) setCertificate(server, pair, setup.tlsPolicy)
-    this.#pair = pair ?? this.#pair
+    this.#keyPair = pair ?? this.#keyPair
     // Streams end, so that their clients have to authenticate again.
     if (!isDeepStrictEqual(accessRules(setup), accessRules(this.#setup))) this.#streams.endAll()
     this.#tokenConnections.reload(setup)
@@ -118,11 +120,11 @@ export class AdminServer {
     const closed = servers.map((server) => new Promise<void>((resolve) => server.close(() => resolve())))
     for (const server of servers) server.closeIdleConnections()
     for (const protocol of this.#proxyProtocols) protocol.stop()
-    const cut = this.#clock.after(graceMs, () => {
+    const forceCloseTimer = this.#clock.after(graceMs, () => {
       for (const socket of this.#sockets) socket.destroy()
     })
     await Promise.all(closed)
-    cut.cancel()
+    forceCloseTimer.cancel()
     this.#clients.stop()
   }
 
@@ -134,7 +136,8 @@ export class AdminServer {
   #expectProxyHeaders(server: Server): void {
     const protocol = new ProxyProtocol(server, {
       isTrusted: (peer) => trustRule(this.#setup.trustedIps)(peer),
-      // The guard would take the clients of a load balancer on this machine for local ones.
+      // Without this, access control would mistake the clients of a load balancer on this machine for local
+      // clients.
       unknownClient: { host: '0.0.0.0', port: 0 },
       timeoutMs: this.#limits.headMs,
       clock: this.#clock,
@@ -146,7 +149,7 @@ export class AdminServer {
   #createTlsServer(options: ServerOptions): TlsServer {
     const server = createTlsServer(
       options,
-      { pair: this.#pair as KeyPair, policy: this.#setup.tlsPolicy, http2: false },
+      { pair: this.#keyPair as KeyPair, policy: this.#setup.tlsPolicy, http2: false },
       this.#clock,
     )
     const logger = this.#logger.scope('tls')

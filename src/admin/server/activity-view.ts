@@ -1,4 +1,4 @@
-// The activity of all nodes, as far as the lists of members, events and routes show it.
+// The cluster-wide activity that the Admin API's lists of members, events and routes need.
 
 import type { MemberList, MemberState, RouteTrafficList } from '../../reports/cluster-activity.ts'
 

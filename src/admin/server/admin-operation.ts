@@ -8,7 +8,7 @@ import type { Right } from '../../reports/users.ts'
 /** JSON Schema 2020-12, as in OpenAPI 3.1. */
 export type JsonSchema = JsonObject
 
-/** Reports have a zod schema, which becomes JSON Schema when `/openapi.json` is first asked for. */
+/** Reports have a zod schema, which becomes JSON Schema when `/openapi.json` is first requested. */
 export type Declaration = JsonSchema | ZodType
 
 export interface AdminOperation {
@@ -20,20 +20,24 @@ export interface AdminOperation {
   readonly parameters?: readonly Parameter[]
   /** A zod schema describes both JSON and forms. */
   readonly body?: Body | ZodType
-  /** For a route with another limit than the usual 10 MB. Its handler reads the body with this limit. */
+  /** Overrides the default body limit of 10 MB. The handler must read the body with this limit. */
   readonly bodyBytesMax?: number
   /** By status, without the errors that all routes share. A string is the description of an error. */
   readonly responses: Readonly<Record<number, RouteResponse | string>>
   /** True if no token is needed. */
   readonly isOpen?: boolean
   /**
-   * The right that a caller needs. Default: `admin`, so that a new route is closed until somebody has thought
-   * about it. With `read`, it must change nothing, and mask all secrets if `isReader`.
+   * The permission that a caller needs. Default: `admin`, so that a new route is restricted unless it is
+   * deliberately opened. With `read`, the handler must change nothing, and must mask all secrets if
+   * `isReader`.
    */
   readonly right?: Right
-  /** True if it only reads rows, though it is no GET. It can then work from the local copy. */
+  /**
+   * True if the route only reads rows although it is not a GET. It can then be served from the node's local
+   * copy during an outage.
+   */
   readonly storesNothing?: boolean
-  /** True if the route of a feature does not give way to a plugin with its path. */
+  /** True if a plugin may not take over this route's path. */
   readonly isReserved?: boolean
   /** The name of the plugin that declares it; undefined for Troop's own. */
   readonly plugin?: string

@@ -1,45 +1,53 @@
-// What both Admin APIs are: a Koa app that authorises requests, formats errors and dispatches to routes.
+// The common base of the Kong 3 and Kong 0.8 Admin APIs: a Koa app that authorizes requests, formats errors
+// and dispatches to routes.
 
 import Router from '@koa/router'
 import Koa, { type Middleware } from 'koa'
 import type { ParseMemory } from '../../base/parsing/parse-memory.ts'
 import type { Random } from '../../base/random.ts'
 import { includesRight } from '../../reports/users.ts'
+import { type AccessControlOptions, createAccessControl } from './access-control.ts'
 import type { AdminOperation } from './admin-operation.ts'
 import { AuditLog } from './audit-log.ts'
 import { checkContentLength } from './body.ts'
-import { badRequest, NodeStarts, notFound, SignInUnavailable, toErrorResponse, unexpected } from './errors.ts'
-import { createGuard, type GuardOptions } from './guard.ts'
+import {
+  badRequest,
+  internalErrorResponse,
+  NodeStarts,
+  notFound,
+  SignInUnavailable,
+  toErrorResponse,
+} from './errors.ts'
 import { loggedPath } from './logged-path.ts'
 import { send } from './reply.ts'
 import { requireRight } from './rights.ts'
 
-export interface OpenServerOptions extends Pick<GuardOptions, 'logger' | 'clock' | 'hasSignIn'> {
+export interface OpenServerOptions extends Pick<AccessControlOptions, 'logger' | 'clock' | 'hasSignIn'> {
   /** Troop's version, e.g. `0.1.0`. */
   readonly version: string
   readonly random: Random
 }
 
-export interface AdminServerOptions extends OpenServerOptions, GuardOptions {
-  /** Throws while the node takes no changes. */
+export interface AdminServerOptions extends OpenServerOptions, AccessControlOptions {
+  /** Throws while the node does not accept writes. */
   readonly requireWritable: () => Promise<void>
   /** Bodies are parsed within this budget. */
   readonly memory?: ParseMemory
 }
 
 /**
- * Returns an app that has authorised a request before the middleware that its caller adds.
- * @param open  runs before the guard
+ * Returns an app that authorizes each request before any middleware that the caller adds.
+ * @param open  middleware that runs before authorization
  * @throws {AdminExposed} if other machines can reach the listener and no token is set
  */
 export function createAdminServer(options: AdminServerOptions, open: readonly Middleware[] = []): Koa {
   const app = createOpenServer(options)
   app.context.parseMemory = options.memory
   for (const middleware of open) app.use(middleware)
-  return app.use(createGuard(options))
+  return app.use(createAccessControl(options))
 }
 
-/** Returns an app without a guard. */
+/** Returns an app without authorization. */
 export function createOpenServer(options: OpenServerOptions): Koa {
   const app = new Koa()
   app.use(setServerHeader(options.version))
@@ -76,8 +84,8 @@ function setServerHeader(version: string): Middleware {
 }
 
 /**
- * Each request has an id, its client's own if that is one, by which its answer and its lines in the log are
- * found.
+ * Gives each request an id, which links its response to its log lines. Uses the client's X-Request-ID if it
+ * is valid.
  */
 function setRequestId(random: Random): Middleware {
   return (ctx, next) => {
@@ -103,13 +111,13 @@ function handleErrors({ logger, clock, hasSignIn }: OpenServerOptions): Middlewa
         const { requestId } = ctx.state
         logger.error('admin request failed', { method: ctx.method, path, requestId, error })
       }
-      const { status, body, headers = {} } = response ?? unexpected
+      const { status, body, headers = {} } = response ?? internalErrorResponse
       ctx.set(headers)
-      // The page learns from this challenge that it can offer a sign-in.
+      // The Admin UI uses this challenge to detect that it can offer a sign-in.
       if (status === 401 && hasSignIn)
         ctx.set('WWW-Authenticate', 'Bearer realm="troop", OpenID realm="troop"')
       send(ctx, status, body)
-      if (status === 401 || status === 403) audit.logRefusal(ctx)
+      if (status === 401 || status === 403) audit.logRejection(ctx)
     }
     const ms = Math.round(clock.monotonic() - start)
     const { requestId, caller } = ctx.state
@@ -139,18 +147,18 @@ export const parseWait: Middleware = (ctx, next) => {
 }
 
 /**
- * Called for a method that a path does not have.
- * @param allowed  the methods that it has
+ * Called for a method that a path does not support.
+ * @param allowed  the methods that it supports
  */
-export type OtherMethod = (ctx: Koa.Context, allowed: readonly string[]) => void
+export type UnsupportedMethodHandler = (ctx: Koa.Context, allowed: readonly string[]) => void
 
 /**
  * Responds to a wrong method or too large a body before the datastore is queried.
- * @param largeRoutes  those with a limit of their own for the body
+ * @param largeRoutes  the routes with their own body size limit
  */
 export function dispatch(
   router: Router,
-  onOtherMethod: OtherMethod,
+  onUnsupportedMethod: UnsupportedMethodHandler,
   largeRoutes: readonly AdminOperation[] = [],
 ): Middleware {
   const parts = splitBySegment(router)
@@ -161,13 +169,16 @@ export function dispatch(
     if (!first) throw notFound()
     // Several patterns can match, e.g. `/plugins/enabled` and `/plugins/:item`: the first one decides.
     const allowed = layers.filter(({ path }) => path === first.path).flatMap(({ methods }) => methods)
-    if (!allowed.includes(ctx.method)) return onOtherMethod(ctx, allowed)
+    if (!allowed.includes(ctx.method)) return onUnsupportedMethod(ctx, allowed)
     checkContentLength(ctx.req, largeRoutes.find(({ path }) => path === first.path)?.bodyBytesMax)
     return (part.routes() as unknown as Middleware)(ctx, next)
   }
 }
 
-/** A router tries each of its hundreds of patterns. So each first segment gets one with fewer. */
+/**
+ * A router tries each of its hundreds of patterns in turn. So each first path segment gets its own, smaller
+ * router.
+ */
 function splitBySegment({ stack, opts }: Router): ReadonlyMap<string | undefined, Router> {
   const segments = stack.map(({ path }) => firstSegment(String(path)))
   const partFor = (segment: string | undefined) =>

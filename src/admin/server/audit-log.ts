@@ -1,5 +1,5 @@
-// Logs what the history cannot show: refused requests, and exports with secrets. No line has a token, which
-// may be a typo away from a valid one, nor a path, which can hold a key.
+// Logs what the change history cannot show: rejected requests, and exports with secrets. It never logs a
+// token, which may be one typo away from a valid one, or a path, which can contain a key.
 import type { ParameterizedContext } from 'koa'
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
@@ -7,7 +7,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 
 export class AuditLog {
   readonly #logger: Logger
-  /** Each caller has its own turn, so that nobody hides behind the lines of others. */
+  /** Throttled per caller, so that one caller's log lines cannot suppress another's. */
   readonly #throttle: LogThrottle
 
   constructor({ logger, clock }: { readonly logger: Logger; readonly clock: Clock }) {
@@ -16,7 +16,7 @@ export class AuditLog {
   }
 
   /** For a response with status 401 or 403. */
-  logRefusal(ctx: ParameterizedContext): void {
+  logRejection(ctx: ParameterizedContext): void {
     const { status, state } = ctx
     if (state.isTokenRefused) this.#log('warn', 'Admin API token refused', ctx)
     else this.#log('warn', 'Admin API request refused', ctx, { status, ...callOf(ctx) })
@@ -26,10 +26,10 @@ export class AuditLog {
     this.#log('info', 'configuration exported with secrets', ctx, callOf(ctx))
   }
 
-  #log(level: 'info' | 'warn', sentence: string, ctx: ParameterizedContext, fields = {}): void {
+  #log(level: 'info' | 'warn', message: string, ctx: ParameterizedContext, fields = {}): void {
     const { ip: client, method, state } = ctx
-    this.#throttle.log(`${sentence} ${state.caller}`, (keptBack) =>
-      this.#logger[level](sentence, { ...fields, client, method, requestId: state.requestId, keptBack }),
+    this.#throttle.log(`${message} ${state.caller}`, (keptBack) =>
+      this.#logger[level](message, { ...fields, client, method, requestId: state.requestId, keptBack }),
     )
   }
 }

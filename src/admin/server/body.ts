@@ -20,19 +20,20 @@ import { checkFieldCount, type Parameter, parseForm, parseFormBody } from './for
 /** Kong 0.8 has the same limit. */
 export const bodyBytesMax = 10 * 1024 * 1024
 
-/** The parameters of a request, before they are nested. Each member overrides those above it. */
+/** The parameters of a request, before they are nested. `json` overrides `form`, which overrides `query`. */
 export interface SentParameters {
   readonly query: readonly Parameter[]
   readonly form: readonly Parameter[]
   readonly json: JsonObject
-  readonly checkRoom?: RoomCheck
+  readonly recheckMemory?: MemoryCheck
 }
 
 /**
- * Call it directly before a validation that follows a wait.
+ * Checks that there is still enough free memory to validate the body. Call it right before validating if
+ * anything was awaited since the body was read.
  * @throws {ParseRejected} if the memory is no longer free
  */
-export type RoomCheck = () => void
+export type MemoryCheck = () => void
 
 /**
  * Any method may have a body.
@@ -48,14 +49,14 @@ export async function readParameters(ctx: Context, bytesMax = bodyBytesMax): Pro
   if (!parse) throw unknownContentType(type)
   const { form = [], json = {} } = await parse(body, type, ctx.parseMemory)
   checkFieldCount(form.length)
-  return { query, form, json, checkRoom: checkRoomToValidate(body, ctx.parseMemory) }
+  return { query, form, json, recheckMemory: checkMemoryToValidate(body, ctx.parseMemory) }
 }
 
 /**
  * Validation copies names and values, and repeats them in its errors. That takes up to 16 times their size.
  * @throws {ParseRejected}
  */
-export function checkRoomToValidate(body: Buffer, memory: ParseMemory): RoomCheck {
+export function checkMemoryToValidate(body: Buffer, memory: ParseMemory): MemoryCheck {
   const bytes = needsScan(memory, body) ? 4 * quotingCost(body) : 0
   const check = () => checkMemory(memory, bytes)
   check()
@@ -100,14 +101,17 @@ interface ParsedBody {
 
 type Parser = (body: Buffer, type: string, memory: ParseMemory) => ParsedBody | Promise<ParsedBody>
 
-/** JSON may come as text/plain: browsers label every string that a page sends so. */
+/** JSON may come as text/plain: browsers use that type for every string body that a page sends. */
 const parsers: readonly (readonly [RegExp, Parser])[] = [
   [/json|^\s*text\/plain\b/i, parseJson],
   [/application\/x-www-form-urlencoded/i, parseUrlEncoded],
   [/multipart\/form-data/i, parseMultipart],
 ]
 
-/** Covers the parse, and the copies and error messages that validation makes for each value. */
+/**
+ * Estimates the memory needed for a JSON body. Covers the parse, and the copies and error messages that
+ * validation makes for each value.
+ */
 export function inputCost(text: string): number {
   const counts = countJson(text)
   return jsonCost(text, counts) + counts.values * 400

@@ -1,5 +1,5 @@
-// Delivers a committed write to the other nodes before its response is sent. Headers tell which of them have
-// applied it.
+// Delivers a committed write to the other nodes before its response is sent. Response headers report which
+// nodes have applied it.
 import type { RouterContext } from '@koa/router'
 import type { Actor } from '../../base/actor.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -21,15 +21,15 @@ export interface DeliveryOptions {
 export interface WriteDelivery {
   readonly applied: number
   readonly of: number
-  /** Nodes that answer come first, so that a list that is cut short still has them. */
+  /** Responsive nodes come first, so that a truncated list still includes them. */
   readonly lagging: readonly string[]
 }
 
 /**
- * nginx and ingress-nginx answer 502 if the head of a response exceeds 4 KB, and a committed write would look
+ * nginx and ingress-nginx return 502 if the response headers exceed 4 KB, and a committed write would look
  * as if it had failed. About thirty names fit.
  */
-const laggingCharactersMax = 2000
+const maxLaggingHeaderLength = 2000
 
 export async function deliver(
   ctx: RouterContext,
@@ -40,45 +40,46 @@ export async function deliver(
   ctx.set('X-Troop-Position', String(stamp.position))
   try {
     const delivery = await publish(written, Math.min(ctx.state.waitMs, ackTimeoutMs))
-    nameNodes(ctx, delivery)
+    setDeliveryHeaders(ctx, delivery)
     return delivery
   } catch (error) {
-    // The write is committed, so an error status would be wrong. The headers say that no node has confirmed
-    // it.
+    // The write is committed, so an error status would be wrong. The headers report that no node has
+    // confirmed it.
     logger.warn('a committed write is not applied here yet', { position: stamp.position, error })
     const lagging = nodes.map(({ name }) => name).sort()
     const delivery = { applied: 0, of: Math.max(nodes.length, 1), lagging }
-    nameNodes(ctx, delivery)
+    setDeliveryHeaders(ctx, delivery)
     return delivery
   }
 }
 
-const statusOfRepeated: Readonly<Record<string, number>> = { DELETE: 404, POST: 409 }
+const statusOnRetry: Readonly<Record<string, number>> = { DELETE: 404, POST: 409 }
 
 /**
- * Throws the error of a write. A 404 tells whoever repeats a DELETE that the row is gone, and a 409 tells
- * whoever repeats a POST that it exists. So an empty write first waits for the synchronous standbys.
+ * Rethrows the error of a write. A client that retries a DELETE takes a 404 as proof that the row is deleted,
+ * and one that retries a POST takes a 409 as proof that it exists. So in those cases, an empty write first
+ * waits for the synchronous standbys.
  */
-export async function confirmRefusal(
+export async function rethrowAfterReplication(
   ctx: RouterContext,
   error: unknown,
   store: Pick<Store, 'write'>,
   actor: Actor,
 ): Promise<never> {
-  if (error instanceof AdminError && error.response.status === statusOfRepeated[ctx.method])
+  if (error instanceof AdminError && error.response.status === statusOnRetry[ctx.method])
     await store.write(actor, async () => {})
   throw error
 }
 
-export function nameNodes(ctx: RouterContext, { applied, of, lagging }: WriteDelivery): void {
+export function setDeliveryHeaders(ctx: RouterContext, { applied, of, lagging }: WriteDelivery): void {
   ctx.set('X-Troop-Applied', `${applied}/${of}`)
-  if (lagging.length > 0) ctx.set('X-Troop-Lagging', listOf(lagging))
+  if (lagging.length > 0) ctx.set('X-Troop-Lagging', formatNodeList(lagging))
 }
 
 /** The names that do not fit are counted in a last item, e.g. `893 more`. */
-function listOf(names: readonly string[]): string {
+function formatNodeList(names: readonly string[]): string {
   const all = names.join(', ')
-  if (all.length <= laggingCharactersMax) return all
-  const listed = all.slice(0, all.lastIndexOf(', ', laggingCharactersMax - `, ${names.length} more`.length))
+  if (all.length <= maxLaggingHeaderLength) return all
+  const listed = all.slice(0, all.lastIndexOf(', ', maxLaggingHeaderLength - `, ${names.length} more`.length))
   return `${listed}, ${names.length - listed.split(', ').length} more`
 }

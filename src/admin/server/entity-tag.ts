@@ -1,5 +1,5 @@
 // Entity tags (RFC 9110, 8.8.3), hashes of rows as responses present them. With If-Match, a client changes a
-// row only if it still is as the client has read it.
+// row only if it is unchanged since the client read it.
 import { createHash } from 'node:crypto'
 import type { RouterContext } from '@koa/router'
 import type { Row } from '../../base/json.ts'
@@ -8,7 +8,7 @@ import { send } from './reply.ts'
 
 /**
  * Returns a strong tag with its quotes.
- * @param shown  the row as a response has it
+ * @param shown  the row in the form used in responses
  */
 export function entityTag(shown: Row): string {
   const hash = createHash('sha256').update(JSON.stringify(shown)).digest('hex')

@@ -1,5 +1,5 @@
-// Maps errors to HTTP responses of the Admin API, those of other folders by their code
-// (docs/reference/errors.md). An error that is not listed is a 500 without details.
+// Maps errors to HTTP responses of the Admin API. Errors from other modules are mapped by their code
+// (docs/reference/errors.md). An error that is not listed becomes a 500 without details.
 import { codeOf, describeError, TroopError } from '../../base/errors.ts'
 import type { JsonObject } from '../../base/json.ts'
 import type { ParseRejected } from '../../base/parsing/parse-memory.ts'
@@ -45,14 +45,14 @@ export const unknownContentType = (type: string) =>
 export const tooManyStreams = (open: number) =>
   new AdminError(503, `Too many event streams: ${open} are open`, { 'Retry-After': '5' })
 
-/** The answer to a probe that comes too early. It is no failure, so it is not logged. */
+/** The response to a probe while the node is still starting. It is not a failure, so it is not logged. */
 export class NodeStarts extends AdminError {
   constructor(reason: string) {
     super(503, reason)
   }
 }
 
-/** Anybody can ask for a sign-in, so its cause is logged with a throttle, and not for each request. */
+/** Anybody can request a sign-in, so the cause is logged with throttling instead of for each request. */
 export class SignInUnavailable extends AdminError {
   constructor(reason: string) {
     super(503, reason, { 'Retry-After': '2' })
@@ -70,19 +70,22 @@ export class AdminExposed extends TroopError {
 
 /**
  * Returns undefined for an unexpected error, which the caller logs and turns into a 500.
- * @param writes  true for a request that changes data: the response then says that nothing was changed
+ * @param writes  true for a request that changes data: the response then states that nothing was changed
  */
 export function toErrorResponse(error: unknown, writes: boolean): ErrorResponse | undefined {
   if (error instanceof AdminError) return error.response
   return responses[codeOf(error) ?? '']?.(error as never, writes ? '; nothing was changed' : '')
 }
 
-export const unexpected: ErrorResponse = { status: 500, body: { message: 'An unexpected error occurred' } }
+export const internalErrorResponse: ErrorResponse = {
+  status: 500,
+  body: { message: 'An unexpected error occurred' },
+}
 
 const responses: { readonly [code: string]: (error: never, effect: string) => ErrorResponse | undefined } = {
   invalid: ({ errors }: { errors: ValidationIssues }) => ({ status: 400, body: errors }),
-  'already-exists': (violation: Violation) => ({ status: 409, body: blame(violation) }),
-  'does-not-exist': (violation: Violation) => ({ status: 404, body: blame(violation) }),
+  'already-exists': (violation: Violation) => ({ status: 409, body: violationBody(violation) }),
+  'does-not-exist': (violation: Violation) => ({ status: 404, body: violationBody(violation) }),
   'nodes-too-old': withHint(409),
   'plugin-unavailable': withHint(409),
   'activation-refused': withHint(409),
@@ -92,30 +95,33 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
     ...unauthorized().response,
     body: { message: `The user was revoked or has lost a role${effect}` },
   }),
-  'past-unknown': absent,
-  'subject-unknown': absent,
-  'log-not-indexed': ({ code, message }: TroopError) => ({ ...later(message), body: { code, message } }),
+  'past-unknown': notFoundWithCode,
+  'subject-unknown': notFoundWithCode,
+  'log-not-indexed': ({ code, message }: TroopError) => ({ ...retryLater(message), body: { code, message } }),
   'datastore-away': (error: TroopError & { isLoginRefused?: boolean; condition?: string }, effect) => {
-    // These responses have no code, so scripts compare their released texts.
+    // These responses have no code, so scripts match on their messages, which must stay as released.
     const released = error.message.replace('the database', 'the datastore')
-    if (error.condition) return later(`${released.replace(/^the/, 'The')}${effect}`)
-    if (error.isLoginRefused) return later(`The datastore refuses the login of this node${effect}`)
-    return later(`The datastore cannot be reached${effect}`)
+    if (error.condition) return retryLater(`${released.replace(/^the/, 'The')}${effect}`)
+    if (error.isLoginRefused) return retryLater(`The datastore refuses the login of this node${effect}`)
+    return retryLater(`The datastore cannot be reached${effect}`)
   },
   'outcome-unknown': withHint(503),
   'out-of-memory': withHint(503),
   'parse-memory': ({ message, hint, isTemporary }: ParseRejected, effect) =>
-    isTemporary ? later(`${message}${effect}`) : { status: 413, body: { message: `${message}; ${hint}` } },
+    isTemporary
+      ? retryLater(`${message}${effect}`)
+      : { status: 413, body: { message: `${message}; ${hint}` } },
   'spool-failed': withHint(503),
   'datastore-error': ({ sqlState, cause }: { sqlState: string | undefined; cause?: unknown }, effect) => {
-    if (sqlState === limitExceeded) return isOfNotify(cause) ? later(`${queueFull}${effect}`) : tooLong
+    if (sqlState === limitExceeded)
+      return isNotifyQueueError(cause) ? retryLater(`${queueFull}${effect}`) : tooLong
     if (sqlState === readOnly) {
-      return later(`The datastore is read-only: its server is not the primary, or not any more${effect}`)
+      return retryLater(`The datastore is read-only: its server is not the primary, or not any more${effect}`)
     }
     if (sqlState === untranslatable) return untranslatableText(cause)
-    if (sqlState === diskFull) return later(`The datastore has no room left on its disk${effect}`)
+    if (sqlState === diskFull) return retryLater(`The datastore has no room left on its disk${effect}`)
     const busy = sqlState === undefined || busyStates.has(sqlState)
-    return busy ? later(`The datastore is too busy${effect}`) : undefined
+    return busy ? retryLater(`The datastore is too busy${effect}`) : undefined
   },
 }
 
@@ -123,12 +129,12 @@ function withHint(status: number): (error: TroopError) => ErrorResponse {
   return ({ message, hint }) => ({ status, body: { message: `${message}; ${hint}` } })
 }
 
-/** The code tells it from the 404 of a path that an older node lacks. */
-function absent({ code, message }: TroopError): ErrorResponse {
+/** A 404 with a code, which distinguishes it from the 404 for a path that an older node lacks. */
+function notFoundWithCode({ code, message }: TroopError): ErrorResponse {
   return { status: 404, body: { code, message } }
 }
 
-function later(message: string): ErrorResponse {
+function retryLater(message: string): ErrorResponse {
   return { status: 503, body: { message }, headers: { 'Retry-After': '1' } }
 }
 
@@ -145,8 +151,8 @@ const tooLong: ErrorResponse = {
 const queueFull =
   "The datastore's queue of notifications is full: a session of its server listens and stays in a transaction"
 
-/** Recognises a full notification queue by Postgres' source file: the message is translated. */
-function isOfNotify(cause: unknown): boolean {
+/** Recognises a full notification queue by Postgres' source file, since the message may be localized. */
+function isNotifyQueueError(cause: unknown): boolean {
   return (cause as { file?: unknown } | undefined)?.file === 'async.c'
 }
 
@@ -159,7 +165,7 @@ const diskFull = '53100'
 /** Postgres' untranslatable_character: the database has another encoding than UTF8. */
 const untranslatable = '22P05'
 
-/** The message of Postgres names the character and the encoding. */
+/** The Postgres message includes the character and the encoding. */
 function untranslatableText(cause: unknown): ErrorResponse {
   const message = `The encoding of the database lacks a character of the request: ${describeError(cause)}`
   return { status: 400, body: { message } }
@@ -177,6 +183,6 @@ interface Violation {
   readonly message: string
 }
 
-function blame({ attribute = 'message', message }: Violation): JsonObject {
+function violationBody({ attribute = 'message', message }: Violation): JsonObject {
   return { [attribute]: message }
 }

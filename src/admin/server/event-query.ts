@@ -15,9 +15,9 @@ export interface EventQuery {
   readonly members: boolean
 }
 
-export const sizeDefault = 100
-/** Row images have some hundred bytes each, so a page stays well below a megabyte. */
-export const sizeMax = 1000
+export const defaultPageSize = 100
+/** The rows in an event are a few hundred bytes each, so a page stays well below a megabyte. */
+export const maxPageSize = 1000
 
 /** See event-log/event.ts. */
 export const operations = ['create', 'update', 'delete', 'reset', 'check', 'genesis']
@@ -31,7 +31,7 @@ export function parseEventQuery(parameters: JsonObject, entities: readonly strin
   for (const name of Object.keys(others)) throw new ValidationError({ [name]: 'unknown field' })
   return {
     since: since === undefined ? undefined : parsePosition('since', since),
-    size: size === undefined ? sizeDefault : parseInteger('size', size, sizeMax),
+    size: size === undefined ? defaultPageSize : parseInteger('size', size, maxPageSize),
     filter: {
       entity: parseEnum('entity', entity, entities),
       operation: parseEnum('operation', operation, operations),
@@ -40,17 +40,17 @@ export function parseEventQuery(parameters: JsonObject, entities: readonly strin
   }
 }
 
-/** @throws {ValidationError} if `value` is not a whole number from 0 */
+/** @throws {ValidationError} if `value` is not a non-negative integer */
 export function parsePosition(name: string, value: Json): Position {
   return parseInteger(name, value, Number.MAX_SAFE_INTEGER)
 }
 
-/** @throws {ValidationError} if `value` is not a whole number from 0 to `max` */
 /** A parameter that is not given is false. */
 export function parseFlag(name: string, value: Json | undefined): boolean {
   return parseEnum(name, value, ['true', 'false']) === 'true'
 }
 
+/** @throws {ValidationError} if `value` is not an integer from 0 to `max` */
 export function parseInteger(name: string, value: Json, max: number): number {
   const number = coerce('number', value)
   if (Number.isSafeInteger(number) && (number as number) >= 0 && (number as number) <= max) {
@@ -60,9 +60,13 @@ export function parseInteger(name: string, value: Json, max: number): number {
   throw new ValidationError({ [name]: `${name} is not a whole number ${bounds}: ${JSON.stringify(value)}` })
 }
 
-function parseEnum(name: string, value: Json | undefined, words: readonly string[]): string | undefined {
-  if (value === undefined || words.includes(value as string)) return value as string | undefined
-  const allowed = words.map((word) => `"${word}"`).join(', ')
+function parseEnum(
+  name: string,
+  value: Json | undefined,
+  allowedValues: readonly string[],
+): string | undefined {
+  if (value === undefined || allowedValues.includes(value as string)) return value as string | undefined
+  const allowed = allowedValues.map((value) => `"${value}"`).join(', ')
   throw new ValidationError({
     [name]: `${JSON.stringify(value)} is not allowed. Allowed values are: ${allowed}`,
   })
@@ -74,6 +78,6 @@ function parseEnum(name: string, value: Json | undefined, words: readonly string
  */
 export function nextEventsUrl(address: string, { size, filter }: EventQuery, until: Position): string {
   const query = new URLSearchParams({ since: String(until), size: String(size) })
-  for (const [name, word] of Object.entries(filter)) if (word !== undefined) query.append(name, word)
+  for (const [name, value] of Object.entries(filter)) if (value !== undefined) query.append(name, value)
   return `${address}?${query}`
 }

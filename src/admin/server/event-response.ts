@@ -76,7 +76,7 @@ export class EventResponse {
       'Cache-Control': 'no-cache',
       // Turns off nginx's response buffering.
       'X-Accel-Buffering': 'no',
-      // A kept connection would delay the stop of the listener.
+      // A keep-alive connection would delay the listener's shutdown.
       Connection: 'close',
     })
     this.#scheduleHeartbeat(onHeartbeat)
@@ -84,7 +84,7 @@ export class EventResponse {
   }
 
   stop(): void {
-    // A client that does not read would not read the end either.
+    // A client that does not read would never receive a graceful end either.
     if (this.isFull) this.#response.destroy()
     else this.#response.end()
     this.#finish()

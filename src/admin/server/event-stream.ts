@@ -24,7 +24,7 @@ export interface StreamOptions extends StreamClient {
   /** Redacts secrets. */
   readonly show: (event: LoggedChange) => JsonObject
   readonly log: LogView
-  /** Undefined if the client wants changes alone. */
+  /** Undefined if the client only wants changes, not member events. */
   readonly watchMembers?: ((onChange: (member: JsonObject) => void) => { end(): void }) | undefined
 }
 
@@ -85,7 +85,7 @@ export class EventStream implements LogWatcher {
 
   #begin(): void {
     const { log, since, watchMembers } = this.#options
-    // An id alone is no event, but a client that is disconnected before the first event resumes from it.
+    // An id alone is not an event, but a client that is disconnected before the first event resumes from it.
     this.#response.write([this.#id])
     const changes = log.watch(this)
     const members = watchMembers?.((member) => this.#writeEvent('member', member))
@@ -130,8 +130,8 @@ export class EventStream implements LogWatcher {
       if (event.position > log.applied().position) break
       this.#send(event)
     }
-    // A head below the position applied before the read belongs to another history. This node will detect
-    // that and reload, which calls `onGap`.
+    // If the log's head is below the position applied before the read, the database has a different history
+    // (e.g. after a restore). This node will detect that and reload, which calls `onGap`.
     const isBehind = this.#cursor.position < log.applied().position && page.head.position >= applied
     // Set in the same tick as `applied` is read: an event in between would be lost.
     this.#isLive = !isBehind && !this.#hasGap && !this.#response.hasEnded
@@ -149,8 +149,8 @@ export class EventStream implements LogWatcher {
   }
 
   /**
-   * Moves the cursor and sends a `reset` if the log does not continue from it. False if its events don't
-   * follow.
+   * Moves the cursor and sends a `reset` if the log does not continue from it. Returns false if the page's
+   * events must not be sent.
    */
   #checkHistory({ head, firstKept, digest }: LogPage): boolean {
     const { position, digest: known } = this.#cursor
@@ -181,7 +181,8 @@ export class EventStream implements LogWatcher {
   #onHeartbeat(): void {
     // The id skips events that the filter left out, should the client reconnect.
     if (!this.#response.isFull) this.#response.write([['', 'heartbeat'], this.#id])
-    // The connection is full: `#catchUp` measures for how long.
+    // The write buffer is full. Switch to `#catchUp`, which disconnects the client if it stays full for too
+    // long.
     else if (this.#isLive) this.onGap()
   }
 

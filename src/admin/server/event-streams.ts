@@ -8,7 +8,7 @@ import { EventStream, type StreamOptions } from './event-stream.ts'
 import type { LogView } from './log-view.ts'
 
 export interface StreamLimits extends StreamTimes {
-  /** Each stream costs the main thread some 30 µs per change (measured). */
+  /** Each stream costs the main thread about 30 µs per change (measured). */
   readonly streamsMax: number
 }
 
@@ -39,14 +39,14 @@ export class EventStreams {
     this.#limits = limits
   }
 
-  /** @throws {AdminError} 503 if `streamsMax` streams are open, or the node stops */
+  /** @throws {AdminError} 503 if `streamsMax` streams are open, or the node is stopping */
   open(options: StreamOptions): void {
     this.add((deps) => new EventStream({ ...options, log: this.#queueReads(options.log) }, deps))
   }
 
   /**
    * Starts a stream of any kind under the same limits.
-   * @throws as `open`
+   * @throws the same errors as `open`
    */
   add(create: (deps: StreamDeps) => Stream): void {
     const { streamsMax, ...times } = this.#limits

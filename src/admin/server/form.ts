@@ -6,7 +6,7 @@ import { type ParseMemory, reserveToParse } from '../../base/parsing/parse-memor
 import { bytesPerMatch, countOf, formCost } from '../../base/parsing/text-cost.ts'
 import { badRequest } from './errors.ts'
 
-/** A name without `=` has the value true, which text attributes refuse. */
+/** A name without `=` has the value true, which string attributes reject. */
 export type Parameter = readonly [name: string, value: Json]
 
 /** Kong 0.8 has the same limit, but silently drops further fields. */
@@ -51,7 +51,7 @@ export function checkNameParts(name: string): void {
     throw badRequest(`A field name has more than ${namePartsMax} parts`)
 }
 
-/** `place` is true for a list index, such as the `1` of `key_names[1]`. */
+/** One part of a nested field name. `isIndex` is true for a list index, such as the `1` of `key_names[1]`. */
 export interface NameSegment {
   readonly name: string
   readonly isIndex: boolean

@@ -1,4 +1,4 @@
-// The tokens of an Admin API. It finds the one that a request presents.
+// The Admin API tokens from the node's settings, and the lookup of the token that a request presents.
 
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
@@ -16,7 +16,7 @@ export interface TokenOptions {
   readonly tokens: readonly string[]
   /** Like `tokens`, but they only read, and see no secret. */
   readonly readTokens: readonly string[]
-  /** With true, two empty lists admit nobody. With false, they admit everybody. */
+  /** If both token lists are empty, true admits nobody and false admits everybody. */
   readonly requiresToken: boolean
   /** If this source is given, the tokens of its users are accepted, too. */
   readonly users: UserSource | undefined
@@ -57,7 +57,7 @@ export class KnownTokens {
   }
 }
 
-/** Tools for Kong send the token of its commercial edition in a header of its own. */
+/** Returns the bearer token, or else the `Kong-Admin-Token` header that tools for Kong Enterprise send. */
 export function presentedToken({ headers }: IncomingMessage): string {
   return (
     /^Bearer +(\S+) *$/i.exec(headers.authorization ?? '')?.[1] ?? String(headers['kong-admin-token'] ?? '')
@@ -65,8 +65,8 @@ export function presentedToken({ headers }: IncomingMessage): string {
 }
 
 /**
- * Up to 0.4.0, `mira@example.com:secret` was one token without a name, so its owner may still send the whole
- * text.
+ * Up to 0.4.0, `mira@example.com:secret` was one token without a name, so its owner may still send the entire
+ * string.
  */
 function acceptedForms(text: string, isReader: boolean): KnownToken[] {
   const { name, secret } = parseAdminToken(text)

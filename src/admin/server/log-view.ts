@@ -15,7 +15,7 @@ export interface LogView {
    * @throws {DatastoreAway} or {DatastoreError}
    */
   read(request: LogRequest): Promise<LogPage>
-  /** Returns position and digest that this node has applied. */
+  /** Returns the latest log position that this node has applied, with its digest. */
   applied(): Stamp
   /** Passes newly applied events to `watcher` until `end` is called. */
   watch(watcher: LogWatcher): { end(): void }

@@ -3,7 +3,10 @@
 /** Matches the paths that address an item by a secret, such as `/key-auths/{key}`. */
 const secretInPath = /(\/(?:key-auths?|oauth2_tokens|sessions|cache)\/+)[^?]+?(?=\/consumer\/?(?:\?|$)|\?|$)/i
 
-/** The caller of a limit, or a parameter after it, can be the value of a header with an API key. */
+/**
+ * Matches rate limit usage paths. The caller id in them, or a later parameter, can be a header value that
+ * contains an API key.
+ */
 const callerInPath = /(\/plugins\/+[^/?]+\/+usage\/+).+/i
 
 /** @param target  a path, with or without a query */

@@ -1,5 +1,5 @@
 // Serves the manual (src/build/manual) at /manual/. It holds no data of the gateway, and is served before
-// tokens are checked. Each file is streamed from disk when it is asked for, so the node keeps none in memory.
+// tokens are checked. Each file is streamed from disk when it is requested, so the node keeps none in memory.
 import { open, stat } from 'node:fs/promises'
 import { extname } from 'node:path'
 import { finished } from 'node:stream'
@@ -16,7 +16,7 @@ const policy = [
   "frame-ancestors 'none'",
 ].join('; ')
 
-/** No segment is empty, is encoded or begins with a dot, so such a path cannot leave the folder. */
+/** No segment is empty, is encoded or begins with a dot, so such a path cannot leave the directory. */
 const plainPath = /^\w[\w.-]*(\/\w[\w.-]*)*$/
 
 export function isManualPath(path: string): boolean {
@@ -48,10 +48,11 @@ async function sendFile(ctx: Context, folder: URL, path: string, version: string
   ctx.length = found.size
   if (ctx.fresh) ctx.status = 304
   if (ctx.status === 304 || ctx.method === 'HEAD') return
-  // Koa does not listen to a stream whose client has left, so a failure to open must be thrown here.
+  // Koa does not listen to a stream whose client has disconnected, so a failure to open must be thrown here.
   const file = await open(new URL(path, folder))
   const stream = file.createReadStream()
-  // A response that waits behind another one on its connection does not learn that the client has left.
+  // A pipelined response that is queued behind another one gets no event when the client disconnects, so
+  // watch the request instead.
   finished(ctx.req, () => stream.destroy())
   ctx.body = stream
 }

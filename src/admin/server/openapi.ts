@@ -69,13 +69,16 @@ function specification(routes: readonly AdminOperation[], described: ApiDescript
         commonParameters.map((parameter) => [parameter.name, parameterObject(parameter)]),
       ),
       headers: Object.fromEntries(
-        Object.entries(responseHeaders).map(([name, { schema, says }]) => [
+        Object.entries(responseHeaders).map(([name, { schema, description }]) => [
           name,
-          { description: says, schema },
+          { description: description, schema },
         ]),
       ),
       responses: Object.fromEntries(
-        Object.entries(commonErrors).map(([status, says]) => [`status-${status}`, responseObject(says)]),
+        Object.entries(commonErrors).map(([status, description]) => [
+          `status-${status}`,
+          responseObject(description),
+        ]),
       ),
       ...(described.isGuarded && { securitySchemes: { token: { type: 'http', scheme: 'bearer' } } }),
     },
@@ -103,16 +106,19 @@ const commonParameters: readonly Parameter[] = [
   waitHeader,
 ]
 
-const responseHeaders: Readonly<Record<ResponseHeader, { schema: JsonSchema; says: string }>> = {
-  'X-Request-ID': { schema: text, says: 'the ID sent with the request, or a generated one' },
-  'X-Troop-Position': { schema: count, says: 'the position of the change in the log' },
+const responseHeaders: Readonly<Record<ResponseHeader, { schema: JsonSchema; description: string }>> = {
+  'X-Request-ID': { schema: text, description: 'the ID sent with the request, or a generated one' },
+  'X-Troop-Position': { schema: count, description: 'the position of the change in the log' },
   'X-Troop-Applied': {
     schema: { type: 'string', pattern: '^\\d+/\\d+$' },
-    says: 'how many of the registered nodes have applied the change: `2/3`',
+    description: 'how many of the registered nodes have applied the change: `2/3`',
   },
-  'X-Troop-Lagging': { schema: text, says: 'the nodes that have not applied the change; absent if all have' },
-  'X-Troop-Warning': { schema: text, says: 'a value was stored, but is unlikely to work as intended' },
-  ETag: { schema: text, says: 'identifies the returned representation of the entity' },
+  'X-Troop-Lagging': {
+    schema: text,
+    description: 'the nodes that have not applied the change; absent if all have',
+  },
+  'X-Troop-Warning': { schema: text, description: 'a value was stored, but is unlikely to work as intended' },
+  ETag: { schema: text, description: 'identifies the returned representation of the entity' },
 }
 
 /** Errors that every request, or every request with a body, may get. */
@@ -124,13 +130,13 @@ const commonErrors: Readonly<Record<number, string>> = {
   500: "An internal error; see the node's log",
 }
 
-function operation(route: AdminOperation, { isGuarded }: ApiDescription): JsonObject {
+function operation(route: AdminOperation, { isGuarded: requiresToken }: ApiDescription): JsonObject {
   const { method, path, summary, parameters = [], body, responses, isOpen = false } = route
   const own = Object.entries(responses).map(([status, response]) => [status, responseObject(response)])
   const writes = method !== 'get' && Object.values(responses).some(isWriteResponse)
   const needsType = method !== 'get' && method !== 'delete'
   const others = [
-    ...(isGuarded && !isOpen ? [401] : []),
+    ...(requiresToken && !isOpen ? [401] : []),
     403,
     ...(body ? [413] : []),
     ...(needsType ? [415] : []),
@@ -140,7 +146,7 @@ function operation(route: AdminOperation, { isGuarded }: ApiDescription): JsonOb
     operationId: `${method}${path.replaceAll(/[/:._]+/g, '-')}`.replace(/-$/, ''),
     tags: [path.split('/')[1] || 'node'],
     summary,
-    ...(isGuarded && isOpen && { security: [] }),
+    ...(requiresToken && isOpen && { security: [] }),
     parameters: [
       ...parameters.map(parameterObject),
       reference('parameters', 'X-Request-ID'),
@@ -160,12 +166,12 @@ function isWriteResponse(response: RouteResponse | string): boolean {
   return typeof response === 'object' && (response.headers ?? []).includes('X-Troop-Position')
 }
 
-function parameterObject({ in: place, name, description, schema }: Parameter): JsonObject {
+function parameterObject({ in: location, name, description, schema }: Parameter): JsonObject {
   return {
-    in: place,
+    in: location,
     name,
     description,
-    ...(place === 'path' && { required: true }),
+    ...(location === 'path' && { required: true }),
     schema: schemaOf(schema, 'input'),
   }
 }

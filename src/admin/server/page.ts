@@ -1,5 +1,5 @@
-// Serves the page (src/admin/ui) to browsers, as one document. So it needs no other URL, wherever a reverse
-// proxy puts it. It holds no data, and is served before tokens are checked.
+// Serves the Admin UI (src/admin/ui) to browsers as a single document, so it needs no other URL and works
+// under any reverse proxy path. It contains no data, and is served before tokens are checked.
 import { hash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
@@ -40,7 +40,7 @@ export function servePage(folder: URL): Middleware {
   }
 }
 
-/** `Accept: text/html` alone does not identify a browser: Java's HttpURLConnection asks for it first. */
+/** `Accept: text/html` alone does not identify a browser: Java's HttpURLConnection lists it first. */
 function isBrowser(ctx: Context): boolean {
   return (
     ['GET', 'HEAD'].includes(ctx.method) && /^text\/html, ?application\/xhtml\+xml/.test(ctx.get('Accept'))

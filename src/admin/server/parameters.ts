@@ -6,7 +6,7 @@ import { badRequest } from './errors.ts'
 import { type NameSegment, type Parameter, parseName } from './form.ts'
 
 /** More than any entity needs. Without a limit, one request could exhaust the stack. */
-const levelsMax = 32
+const maxDepth = 32
 
 /**
  * Nests names at every dot, in JSON, too; forms may also use brackets. The last of several parameters with
@@ -14,7 +14,7 @@ const levelsMax = 32
  *
  * @param form  parameters of the query string, then of the form
  * @param json  members of a JSON body
- * @throws {AdminError} if a name has both a value and parts, or nesting exceeds `levelsMax`
+ * @throws {AdminError} if a name has both a value and parts, or nesting exceeds `maxDepth`
  * @throws {ValidationError} if Postgres can't store a character
  */
 export function nest(form: readonly Parameter[], json: JsonObject = {}): JsonObject {
@@ -28,7 +28,7 @@ export function nest(form: readonly Parameter[], json: JsonObject = {}): JsonObj
 
 /** Further parts would only add to a nesting that is already too deep. */
 const dotted = (name: string): NameSegment[] =>
-  name.split('.', levelsMax + 1).map((segment) => ({ name: segment, isIndex: false }))
+  name.split('.', maxDepth + 1).map((segment) => ({ name: segment, isIndex: false }))
 
 /** Builds an object or list. It uses a Map, as a parameter may be called `__proto__`. */
 class Branch {
@@ -38,8 +38,8 @@ class Branch {
   set(segments: readonly NameSegment[], value: Json, level: number, path = ''): void {
     const [segment, ...rest] = segments as [NameSegment, ...NameSegment[]]
     const name = path + segment.name
-    if (level > levelsMax) throw badRequest(`Nested more than ${levelsMax} levels deep`)
-    checkText(name, segment.name)
+    if (level > maxDepth) throw badRequest(`Nested more than ${maxDepth} levels deep`)
+    checkString(name, segment.name)
     this.#isList &&= segment.isIndex
     const part = this.#parts.get(segment.name)
     if (rest.length === 0 && !isObject(value)) {
@@ -75,16 +75,16 @@ function nameConflict(name: string): Error {
 }
 
 function checkStorable(path: string, name: string, value: Json, level: number): void {
-  if (level > levelsMax) throw badRequest(`Nested more than ${levelsMax} levels deep`)
-  if (typeof value === 'string') checkText(path, name, value)
+  if (level > maxDepth) throw badRequest(`Nested more than ${maxDepth} levels deep`)
+  if (typeof value === 'string') checkString(path, name, value)
   if (typeof value !== 'object' || value === null) return
   for (const [key, inner] of Object.entries(value)) {
-    checkText(path, name, key)
+    checkString(path, name, key)
     checkStorable(path, name, inner, level + 1)
   }
 }
 
-function checkText(path: string, name: string, text = name): void {
+function checkString(path: string, name: string, text = name): void {
   if (isStorable(text)) return
   throw new ValidationError({
     [path]: `${name} contains a character that cannot be stored: NUL or an unpaired surrogate`,
@@ -92,7 +92,7 @@ function checkText(path: string, name: string, text = name): void {
 }
 
 /** Each word adds a condition to a query. */
-const wordsMax = 10
+const maxSearchWords = 10
 
 /**
  * Splits the text of a search.
@@ -100,7 +100,7 @@ const wordsMax = 10
  */
 export function parseWords(text: string): readonly string[] {
   const words = text.split(/\s+/).filter((word) => word !== '')
-  if (words.length > wordsMax)
-    throw badRequest(`search: expected at most ${wordsMax} words, got ${words.length}`)
+  if (words.length > maxSearchWords)
+    throw badRequest(`search: expected at most ${maxSearchWords} words, got ${words.length}`)
   return words
 }

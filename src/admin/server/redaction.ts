@@ -1,5 +1,5 @@
-// Masks secrets in events. Field tables of entities and plugins say which attributes are secret. An attribute
-// that this node has no table for may be secret, so only its name is shown.
+// Masks secrets in events. The field definitions of entities and plugins determine which attributes are
+// secret. An attribute that this node has no definition for may be secret, so only its name is shown.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
@@ -26,10 +26,14 @@ const nodeFields: TableFields = {
   name: { type: 'string' },
   address: { type: 'string' },
   status: { type: 'string' },
+  // The generation: the number that identifies this registration of the node.
   life: { type: 'number' },
 }
 
-/** An activation of the keyring has the public ids of its keys, and a check has a table's name. */
+/**
+ * The fields of the log's own events. A keyring activation has public key ids, and a `check` event has a
+ * table name.
+ */
 const logFields: TableFields = { key: { type: 'string' }, table: { type: 'string' } }
 
 /** Rows of an unknown or hidden table show their id and the names of their columns. */
@@ -49,7 +53,8 @@ export class Redaction {
 
   /**
    * Replaces secrets by `******`. Updates list the `changed` columns, so that a new secret is noticeable.
-   * @param right  of the caller. Below `admin`, it sees only the texts that are declared as no secrets.
+   * @param right  the caller's permission level. Below `admin`, it sees only the strings that are declared as
+   *   not secret.
    */
   show(event: LoggedChange, right: Right = 'users'): ShownEvent {
     const { position, first, at, entity, operation, actor = null, message, schema } = event
@@ -69,7 +74,7 @@ export class Redaction {
     }
   }
 
-  /** Masks a present row of `table` as its events do, for a token that can only read. */
+  /** Masks a current row of `table` in the same way as in events, for a token that can only read. */
   maskRow({ name, version = 1 }: Table, row: Row): JsonObject {
     return this.#showRow({ entity: name, schema: version }, row, 'read')
   }

@@ -10,7 +10,7 @@ export function send(ctx: ParameterizedContext, status: number, body: JsonObject
   ctx.body = `${JSON.stringify(body)}\n`
 }
 
-/** Like 0.8, sends 200 with an empty body, still as application/json. */
+/** Like Kong 0.8, sends 200 with an empty body, still as application/json. */
 export function sendNothing(ctx: ParameterizedContext): void {
   ctx.status = 200
   ctx.type = jsonType

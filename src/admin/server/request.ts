@@ -26,9 +26,9 @@ export async function knownParametersOf(
 }
 
 /**
- * Returns the URL that the client requested, without query and, as in 0.8, without the scheme's default port.
- * A proxy in front sets `X-Forwarded-Proto` and `-Prefix`; a client that forges them gets wrong links, no
- * access.
+ * Returns the URL that the client requested, without query and, as in Kong 0.8, without the scheme's default
+ * port. A proxy in front sets `X-Forwarded-Proto` and `-Prefix`; a client that forges them gets wrong links,
+ * no access.
  */
 export function addressOf(ctx: RouterContext): string {
   const forwarded = /^https?(?=\s*(?:,|$))/i.exec(ctx.get('X-Forwarded-Proto'))?.[0].toLowerCase()
@@ -44,7 +44,7 @@ export function actorOf(ctx: ParameterizedContext): Actor {
   return user ? { name, userId: user.id, roles: user.roles } : name
 }
 
-/** Returns the user as the guard has admitted it; undefined for a token of the settings. */
+/** Returns the authenticated user, or undefined for a token from the node's settings. */
 export function userOf(ctx: ParameterizedContext): UserRow | undefined {
   return ctx.state.user
 }

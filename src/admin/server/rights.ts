@@ -1,10 +1,12 @@
-// The rights of a request's caller. Without a token, where none is needed, a caller has all of them.
+// The permission level ("right") of a request's caller. If the Admin API requires no token, every caller has
+// the highest level.
 import type { ParameterizedContext } from 'koa'
 import { includesRight, type Right, roleNames, roles } from '../../reports/users.ts'
 import { forbidden } from './errors.ts'
 
 /**
- * Tells the page and the command line the caller's highest right. It is absent for a caller with all rights.
+ * Reports the caller's permission level to the Admin UI and the CLI. It is absent for a caller with all
+ * rights.
  */
 export const rightsHeader = 'X-Troop-Rights'
 
@@ -34,6 +36,6 @@ export function requireRight(ctx: ParameterizedContext, needed: Right): void {
   throw forbidden(`This request requires the ${roleNames.find((role) => roles[role].right === needed)} role`)
 }
 
-/** The response to a lookup, a filter or an order would tell whether a guess of the secret is right. */
-export const notBySecret = (field: string) =>
+/** Looking up, filtering or sorting by a secret would reveal whether a guess is right. */
+export const secretLookupError = (field: string) =>
   forbidden(`This token cannot look up entities by ${field}, which is secret`)

@@ -1,5 +1,5 @@
-// Closes the connections of an admin token when the token is removed. The guard checks a request only when
-// it begins, so a client could otherwise hold back the body of a write, and send it later.
+// Closes the connections of an admin token when the token is removed. Access control checks a request only
+// when it begins, so a client could otherwise hold back the body of a write, and send it later.
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { type KnownToken, KnownTokens, type TokenOptions } from './known-tokens.ts'
@@ -23,7 +23,8 @@ export class TokenConnections {
   }
 
   /**
-   * Closes the connections whose token is gone, or has other rights now. Any unknown token may be a user's.
+   * Closes the connections whose token was removed or now has different permissions. If users were turned
+   * off, also closes those with an unknown token, since it may be a user's.
    */
   reload(options: TokenOptions): void {
     const losesUsers = this.#hasUsers && !options.users

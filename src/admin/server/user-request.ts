@@ -1,6 +1,7 @@
-// A request with the token of a user. The guard admits a request when it begins, but a client can hold its
-// body back, and an event stream does not end. Such a request loses its connection when the user is revoked.
-// Any other read is checked again before its response, and a write at its commit (base/actor.ts).
+// Tracks a request that is authenticated with a user's token. Access control admits a request when it begins,
+// but a client can delay its body, and an event stream never ends. Such a request is disconnected when the
+// user is revoked. Any other read is checked again before its response, and a write at its commit
+// (base/actor.ts).
 import type { ParameterizedContext } from 'koa'
 import { type Clock, type Timer, timerMsMax } from '../../base/clock.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
@@ -11,7 +12,7 @@ import type { LogView } from './log-view.ts'
 
 /** The users as this node has applied them. */
 export interface UserSource extends Pick<LogView, 'watch'> {
-  /** @throws {AdminError} 503 if the node cannot tell */
+  /** @throws {AdminError} 503 if the node cannot look up users */
   find(tokenHash: string): Promise<UserRow | null>
 }
 
@@ -22,7 +23,7 @@ export class UserRequest implements Disposable {
   readonly #tokenHash: string
   readonly #watch: { end(): void }
   #user: UserRow | undefined
-  /** Counts changes of the user, so that a lookup notices one that overtakes it. */
+  /** Counts changes of the user, so that a lookup can detect a concurrent change. */
   #changes = 0
   #expiry: Timer | undefined
   #isRevoked = false
@@ -76,7 +77,10 @@ export class UserRequest implements Disposable {
     }
   }
 
-  /** The node has skipped events. Nothing leaves for the client until the user is known again. */
+  /**
+   * Called when the node has skipped events. Holds back all output to the client until the user has been
+   * looked up again.
+   */
   #recheck(): void {
     this.#changes++
     if (!this.#user) return
@@ -88,14 +92,14 @@ export class UserRequest implements Disposable {
       .finally(() => socket.uncork())
   }
 
-  #check(present: UserRow | null): void {
+  #check(current: UserRow | null): void {
     if (!this.#user) return
     this.#expiry?.cancel()
     const nowMs = this.#clock.now()
-    if (!present || !keepsRights(this.#user, present) || hasExpired(present, nowMs)) this.#revoke()
-    else if (present.expires_at !== null) {
-      const delayMs = Math.min(present.expires_at - nowMs, timerMsMax)
-      this.#expiry = this.#clock.after(delayMs, () => this.#check(present))
+    if (!current || !keepsRights(this.#user, current) || hasExpired(current, nowMs)) this.#revoke()
+    else if (current.expires_at !== null) {
+      const delayMs = Math.min(current.expires_at - nowMs, timerMsMax)
+      this.#expiry = this.#clock.after(delayMs, () => this.#check(current))
     }
   }
 

@@ -1,24 +1,24 @@
-// The frame of the page, and the view for each URL.
+// The Admin UI's layout, and the view for each URL.
 
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 import { readCredentialEntities } from './forms/schema.ts'
 import { credentials, kindOfPath, kindOfView, setCredentials, upstreams } from './kinds.ts'
 import { Bar, Notices } from './parts/bar.tsx'
-import { Bones, Reading } from './parts/reading.tsx'
-import { denial, token } from './state/admin-client.ts'
+import { LoadingSkeleton, ViewHeading } from './parts/view-heading.tsx'
+import { authError, token } from './state/admin-client.ts'
 import { caller, canManageUsers, signOut } from './state/caller.ts'
-import { cutOffSince } from './state/cluster.ts'
+import { nodeUnreachableSince } from './state/cluster.ts'
 import { hasSingleKeys, setSingleKeys } from './state/keyboard.ts'
 import { useLoad } from './state/loading.ts'
-import { href, place } from './state/page-location.ts'
+import { currentLocation, href } from './state/page-location.ts'
 import { canRead, canWriteKind, right } from './state/rights.ts'
+import { AccessDeniedView } from './views/access-denied.tsx'
 import { ClusterView } from './views/cluster.tsx'
 import { EditView } from './views/edit.tsx'
 import { ExplainView } from './views/explain.tsx'
 import { acceptDroppedFiles, FileView } from './views/file.tsx'
 import { HistoryView } from './views/history.tsx'
 import { ListView } from './views/list.tsx'
-import { RefusedView } from './views/refused.tsx'
 import { SearchView } from './views/search.tsx'
 import { SignInView } from './views/sign-in.tsx'
 import { HomeView, StartView } from './views/start.tsx'
@@ -39,14 +39,15 @@ const views = new Map([
 ])
 
 export function App() {
-  const { path } = place.value
+  const { path } = currentLocation.value
   const main = useRef<HTMLElement>(null)
   const shownPath = useRef(path)
-  // Most views name or link credentials, so they wait until the page knows their kinds. After an error they
-  // do without.
-  const kinds = useLoad(learnCredentials, [canRead.value])
+  // Most views show or link to credentials, so they wait until the credential types are loaded. After an
+  // error, they render without them.
+  const kinds = useLoad(loadCredentialKinds, [canRead.value])
   useEffect(acceptDroppedFiles, [])
-  // As after the load of another document, except while someone types into the search field.
+  // On navigation, reset scroll and focus as a page load would. Focus stays put while someone types into the
+  // search field.
   useLayoutEffect(() => {
     if (shownPath.current === path) return
     shownPath.current = path
@@ -59,11 +60,15 @@ export function App() {
         Skip to content
       </button>
       <Bar />
-      <main ref={main} tabIndex={-1} class={cutOffSince.value === undefined ? undefined : 'outdated'}>
-        {denial.value ? <SignInView denial={denial.value} /> : <Notices />}
+      <main
+        ref={main}
+        tabIndex={-1}
+        class={nodeUnreachableSince.value === undefined ? undefined : 'outdated'}
+      >
+        {authError.value ? <SignInView denial={authError.value} /> : <Notices />}
         {/* Hidden, not removed, so that forms keep what was typed. */}
-        <div hidden={denial.value !== undefined} key={path}>
-          {kinds.data || kinds.error ? <View path={path} /> : <Bones what="The page" />}
+        <div hidden={authError.value !== undefined} key={path}>
+          {kinds.data || kinds.error ? <View path={path} /> : <LoadingSkeleton what="The page" />}
         </div>
       </main>
       <Footer />
@@ -72,9 +77,10 @@ export function App() {
 }
 
 /**
- * Another sign-in calls this again. The kinds must stay the same objects then, since open forms have them.
+ * Loads the credential types once. This runs again after each sign-in, but the objects must stay the same,
+ * since open forms refer to them.
  */
-async function learnCredentials(): Promise<true> {
+async function loadCredentialKinds(): Promise<true> {
   if (canRead.peek() && credentials.peek().length === 0) setCredentials((await readCredentialEntities()).data)
   return true
 }
@@ -84,7 +90,7 @@ function View({ path }: { readonly path: string }) {
   if (list === 'users' && canRead.value) return <UserViews item={key} />
   const isForWriters = /^\/(start|undo)$|\/new$/.test(path)
   if (!canRead.value || (isForWriters && !canWriteKind(kindOfView(path))))
-    return <RefusedView needs="admin" />
+    return <AccessDeniedView needs="admin" />
   const Fixed = views.get(path)
   if (Fixed) return <Fixed />
   const kind = kindOfPath(list)
@@ -96,21 +102,21 @@ function View({ path }: { readonly path: string }) {
   if (innerKind && innerKey)
     return <EditView kind={innerKind} list={`/${list}/${key}/${inner}`} item={innerKey} />
   return (
-    <Reading sentence="Page not found">
+    <ViewHeading headline="Page not found">
       <a href={href('/')}>View the cluster</a>
-    </Reading>
+    </ViewHeading>
   )
 }
 
 function UserViews({ item }: { readonly item: string | undefined }) {
-  if (caller.value === undefined) return <Bones what="The page" />
+  if (caller.value === undefined) return <LoadingSkeleton what="The page" />
   if (caller.value === null)
     return (
-      <Reading sentence="Users are not enabled on this node">
+      <ViewHeading headline="Users are not enabled on this node">
         Set <code>enforce_rbac</code> to enable users and roles. <a href={href('/')}>View the cluster</a>
-      </Reading>
+      </ViewHeading>
     )
-  if (!canManageUsers.value) return <RefusedView needs="super-admin" />
+  if (!canManageUsers.value) return <AccessDeniedView needs="super-admin" />
   return item ? <UserView item={item} /> : <UsersView />
 }
 
@@ -131,7 +137,7 @@ function Footer() {
           <kbd>g</kbd> and a page's first letter to open it (<kbd>o</kbd> for Consumers)
         </span>
       </label>
-      {token.value !== '' && !denial.value && (
+      {token.value !== '' && !authError.value && (
         <button type="button" class="plain" onClick={signOut}>
           {right.value === 'read' ? 'Sign out (read-only)' : 'Sign out'}
         </button>

@@ -12,7 +12,7 @@ const versionTag = 0xa0
 const utcTimeTag = 0x17
 const bmpStringTag = 0x1e
 
-/** Returns undefined if the text is no certificate, or its subject has no name. */
+/** Returns undefined if the text is not a certificate, or its subject has no name. */
 export function subjectNameOf(pem: string): string | undefined {
   const attributes = parseDer(fieldsOf(pem).subject?.content)
     .flatMap(({ content }) => parseDer(content))
@@ -23,7 +23,9 @@ export function subjectNameOf(pem: string): string | undefined {
   return name && new TextDecoder(name.tag === bmpStringTag ? 'utf-16be' : 'utf-8').decode(name.content)
 }
 
-/** Returns milliseconds since 1970, or undefined if the text is no certificate, such as a vault reference. */
+/**
+ * Returns milliseconds since 1970, or undefined if the text is not a certificate, such as a vault reference.
+ */
 export function expiryTimeOf(pem: string): number | undefined {
   const [_notBefore, notAfter] = parseDer(fieldsOf(pem).validity?.content)
   if (!notAfter) return undefined
@@ -58,7 +60,7 @@ function parseDer(bytes: Uint8Array = new Uint8Array()): readonly DerValue[] {
   const values: DerValue[] = []
   for (let rest = bytes; rest.length > 1; ) {
     const [tag = 0, first = 0] = rest
-    // From 128 on, the first byte says how many bytes the length has.
+    // In DER's long form (128 and above), the first byte gives the number of length bytes.
     const start = 2 + Math.max(0, first - 128)
     const length = first < 128 ? first : rest.subarray(2, start).reduce((sum, byte) => sum * 256 + byte, 0)
     values.push({ tag, content: rest.subarray(start, start + length) })

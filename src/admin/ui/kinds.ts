@@ -1,25 +1,25 @@
-// The entities that the page lists and edits. Their fields come from the schemas of the Admin API, and so do
-// the credentials of consumers, since plugins declare them.
+// The entity types ("kinds") that the Admin UI lists and edits. Their fields come from the Admin API's
+// schemas, and so do the credential types of consumers, since plugins declare them.
 import { signal } from '@preact/signals'
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import type { CredentialEntity } from '../../reports/credential-entities.ts'
 import { subjectNameOf } from './certificate-fields.ts'
 
 export interface Kind {
-  /** As in `/schemas`. */
+  /** The entity's name, as used in `/schemas`. */
   readonly entity: string
-  /** As events name it. Default: `gateway_<entity>`. */
+  /** The table name used in events. Default: `gateway_<entity>`. */
   readonly table?: string
-  /** Of its list; behind the path of the owner, if it has one. */
+  /** The URL path of its list, relative to the owner's path if it has an owner. */
   readonly path: string
-  /** Of the list that has the credentials of all consumers. */
+  /** For a credential type: the URL path of the list that covers all consumers. */
   readonly commonPath?: string
   readonly noun: string
   /** The title of its list. Default: the noun with an s. */
   readonly plural?: string
   /** The field that refers to its owner. */
   readonly owner?: 'upstream' | 'consumer' | 'consumer_group'
-  /** The field by which a reference can name it. */
+  /** The unique field by which a reference can identify a row, besides the id. */
   readonly key?: string
   /** The fields that a form shows at once, in this order. Default: all. */
   readonly mainFields?: readonly string[]
@@ -31,14 +31,17 @@ export interface Kind {
   readonly expires?: boolean | undefined
   /** The values of `name`. Each has a schema document for `config`, and a new row shows the first. */
   readonly variants?: readonly [string, ...string[]]
-  /** For the request that reads one row. */
+  /** The query string for the request that reads one row. */
   readonly query?: string
-  /** What goes with a deleted row. */
+  /** The consequences of deleting a row, shown in the confirmation prompt. */
   readonly deletion: string
   readonly nameOf: (row: Row) => string
 }
 
-/** Many rows need no name. */
+/**
+ * Returns a function that names a row by the first of `fields` that is set, or else by the start of its id,
+ * since names are often optional.
+ */
 const named =
   (...fields: readonly string[]) =>
   (row: Row) =>
@@ -84,7 +87,7 @@ export const consumerGroups: Kind = {
   query: '?list_consumers=false',
 }
 
-/** Memberships as a group has them. A consumer has them among its credentials. */
+/** Memberships as listed under a consumer group. Under a consumer, they are listed among its credentials. */
 export const members: Kind = {
   entity: 'consumer_group_consumers',
   path: 'consumer_group_consumers',
@@ -201,11 +204,8 @@ export const targets: Kind = {
 
 export const keyEntity = 'keyauth_credentials'
 
-/**
- * Better words for the shipped credentials than their declarations give, in the order in which the page shows
- * them.
- */
-const wordings = new Map<string, Partial<Kind>>([
+/** Friendlier nouns and names for the bundled credential types, in the order in which the UI shows them. */
+const credentialOverrides = new Map<string, Partial<Kind>>([
   [keyEntity, { noun: 'key', nameOf: ({ key }) => keyName(String(key)) }],
   ['basicauth_credentials', { noun: 'basic-auth login', nameOf: named('username') }],
   ['jwt_secrets', { noun: 'JWT secret', nameOf: ({ key }) => `issuer ${key}` }],
@@ -216,16 +216,16 @@ const wordings = new Map<string, Partial<Kind>>([
   [members.entity, { noun: members.noun, nameOf: members.nameOf, deletion: members.deletion }],
 ])
 
-/** Four characters would give too much of a short key away. */
+/** Shows the last four characters only for a long key, since they would reveal too much of a short one. */
 function keyName(key: string): string {
   return key.length < 16 ? 'key' : `key ending in ${key.slice(-4)}`
 }
 
-/** Empty until the Admin API has listed them. */
+/** The credential types. Empty until they have been loaded from the Admin API. */
 export const credentials = signal<readonly Kind[]>([])
 
 export function setCredentials(entities: readonly CredentialEntity[]): void {
-  const order = [...wordings.keys(), ...entities.map(({ name }) => name)]
+  const order = [...credentialOverrides.keys(), ...entities.map(({ name }) => name)]
   credentials.value = entities
     .toSorted((one, other) => order.indexOf(one.name) - order.indexOf(other.name))
     .map(credentialKind)
@@ -245,7 +245,7 @@ function credentialKind({ name, table, paths, key, secrets, expires }: Credentia
     noun: nounOfEntity(name),
     nameOf: named(...naming),
     deletion: 'Requests that depend on it will be rejected.',
-    ...wordings.get(name),
+    ...credentialOverrides.get(name),
   }
 }
 
@@ -254,7 +254,7 @@ export function nounOfEntity(entity: string): string {
   return entity.replace(/s$/, '').replaceAll('_', ' ')
 }
 
-/** Those with a list of their own. */
+/** The kinds that have their own list view. */
 export const listedKinds: readonly Kind[] = [
   routes,
   services,
@@ -274,7 +274,7 @@ function allKinds(): readonly Kind[] {
   return [...listedKinds, targets, ...credentials.value, members]
 }
 
-/** By the fields that refer to them. */
+/** The kinds that rows can refer to, by the name of the referring field. */
 export const referencedKinds: Readonly<Record<string, Kind>> = {
   route: routes,
   service: services,
@@ -296,17 +296,20 @@ export function kindOfEntity(entity: string): Kind | undefined {
   return allKinds().find((kind) => kind.entity === entity)
 }
 
-/** @param table  as events name it */
+/** @param table  the table name used in events */
 export function kindOfTable(table: string): Kind | undefined {
   return allKinds().find((kind) => table === (kind.table ?? `gateway_${kind.entity}`))
 }
 
-/** @param owner  the kind of the row before it in the path */
+/** @param owner  the kind of the parent row in the URL path */
 export function kindOfPath(path: string | undefined, owner?: Kind): Kind | undefined {
   return allKinds().find((kind) => kind.path === path && referencedKinds[kind.owner ?? ''] === owner)
 }
 
-/** Returns the kind of the row that a view has, such as that of a key for `/consumers/mira/key-auth/new`. */
+/**
+ * Returns the kind of the row that a view shows, such as key-auth credentials for
+ * `/consumers/mira/key-auth/new`.
+ */
 export function kindOfView(path: string): Kind | undefined {
   const [, list, , inner] = path.split(/[/?]/)
   const kind = kindOfPath(list)

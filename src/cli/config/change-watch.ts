@@ -3,9 +3,9 @@
 import { Flags } from '@oclif/core'
 import type { Rise } from '../../admin/history/regression-check.ts'
 import {
+  maxWatchMs,
   readIntervalMs,
-  type Watched,
-  watchMsMax,
+  type WatchResult,
   watchResponses,
 } from '../../admin/history/response-watch.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -28,7 +28,7 @@ import { describeRise, type WatchReport, watchingLine } from './watch-report.ts'
 export const watchFlags = {
   watch: durationFlag('monitor responses for this long, e.g. 60s, and undo the change if they get worse', {
     min: readIntervalMs,
-    max: watchMsMax,
+    max: maxWatchMs,
   }),
   'allow-opening': Flags.boolean({
     dependsOn: ['watch'],
@@ -93,9 +93,9 @@ export class ChangeWatch {
   }
 
   /** Returns undefined after Ctrl-C. */
-  async #watch(routes: readonly TouchedRoute[]): Promise<Watched | undefined> {
+  async #watch(routes: readonly TouchedRoute[]): Promise<WatchResult | undefined> {
     const { durationMs, printer } = this.#options
-    let watched: Watched | undefined
+    let watched: WatchResult | undefined
     let progress: Progress | undefined
     await untilInterrupted(async (signal) => {
       printer.plain(watchingLine(routes, durationMs))
@@ -127,7 +127,7 @@ export class ChangeWatch {
    */
   async #undo(
     { position, digest }: ConfigurationReport,
-    { rises }: Watched,
+    { rises }: WatchResult,
   ): Promise<Pick<WatchReport, 'outcome' | 'undo' | 'failure'>> {
     const { admin, allowsOpening, timeoutMs } = this.#options
     // The name of a route can be too long for a message, which must not keep the undo from happening.

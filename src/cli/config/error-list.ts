@@ -1,6 +1,6 @@
 // Prints what is wrong in files, for people, editors and CI systems.
 
-import { describeFault } from '../../admin/declarative/errors.ts'
+import { describeFileIssue } from '../../admin/declarative/errors.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
 import type { Printer } from '../printer.ts'
 
@@ -13,7 +13,7 @@ export function printErrors(
 ): void {
   const [first] = errors
   if (first && errors.length === 1 && first.line === null) {
-    printer.line('error', outcome + describeFault(first), first.hint === null ? [] : [first.hint])
+    printer.line('error', outcome + describeFileIssue(first), first.hint === null ? [] : [first.hint])
     return
   }
   printFaults(printer, errors)
@@ -27,7 +27,7 @@ export function printErrors(
 /** Each with its place and its remedy, which is told once for several in a row. */
 export function printFaults(printer: Printer, faults: readonly ReportedError[]): void {
   for (const [at, fault] of faults.entries()) {
-    printer.plain(describeFault(fault))
+    printer.plain(describeFileIssue(fault))
     if (fault.hint !== null && fault.hint !== faults[at + 1]?.hint) printer.plain(`  ${fault.hint}`)
   }
 }

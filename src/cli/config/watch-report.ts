@@ -1,5 +1,5 @@
 // The outcome of `config apply --watch`, for programs and in words.
-import { type Rise, requestsMin, type Share, totalOf } from '../../admin/history/regression-check.ts'
+import { minRequests, type Rise, type Share, totalOf } from '../../admin/history/regression-check.ts'
 import { shortNodeName } from '../../base/node-name.ts'
 import type { ResponseCounts } from '../../reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../reports/configuration-change.ts'
@@ -107,8 +107,8 @@ function outcomeLines(report: WatchReport, commands: UndoCommands): WatchLine[] 
 
 function describeNeed({ variants, unjudged }: WatchReport): string {
   return variants || unjudged.some(({ canary }) => canary)
-    ? `Each variant needs ${requestsMin}. A caller stays on one variant, unless the canary has "hash: none".`
-    : `A route needs ${requestsMin} before the change and ${requestsMin} after it.`
+    ? `Each variant needs ${minRequests}. A caller stays on one variant, unless the canary has "hash: none".`
+    : `A route needs ${minRequests} before the change and ${minRequests} after it.`
 }
 
 function undoneLines(undo: UndoReport | null, commands: UndoCommands): string[] {

@@ -13,7 +13,7 @@ import { parseWords } from '../../admin/server/parameters.ts'
 import type { Redaction } from '../../admin/server/redaction.ts'
 import { send } from '../../admin/server/reply.ts'
 import { knownParametersOf } from '../../admin/server/request.ts'
-import { hasRight, isReader, notBySecret, rightOfCaller } from '../../admin/server/rights.ts'
+import { hasRight, isReader, rightOfCaller, secretLookupError } from '../../admin/server/rights.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { ValidationError } from '../../model/tables/errors.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
@@ -51,7 +51,7 @@ export function activityRoutes(activity: ActivitySource, redaction: Redaction): 
         schema: changeList,
         async read({ before, size = changesDefault, search = '', actor, hide_sign_ins, counts }, ctx) {
           const secret = isReader(ctx) && search !== '' && redaction.findSecret(activity.searchedColumns)
-          if (secret) throw notBySecret(secret)
+          if (secret) throw secretLookupError(secret)
           const page = await activity.changes({
             before: before === undefined ? undefined : parsePosition('before', before),
             size: Math.max(1, parseInteger('size', size, changesMax)),

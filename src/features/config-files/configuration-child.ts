@@ -3,14 +3,14 @@
 import { flushCompileCache } from 'node:module'
 import { getHeapStatistics } from 'node:v8'
 import { GatewayConfiguration } from '../../admin/declarative/configuration.ts'
-import type { TakeKind } from '../../admin/declarative/configuration-reader.ts'
+import type { RowBatchHandler } from '../../admin/declarative/configuration-reader.ts'
 import {
-  type Ask,
   type ConfigurationService,
+  type ServiceCall,
   serviceOf,
 } from '../../admin/declarative/configuration-service.ts'
 import { ChangeLog } from '../../admin/history/change-log.ts'
-import { rewindBy } from '../../admin/history/past.ts'
+import { createRewind } from '../../admin/history/past.ts'
 import { UndoPlanner } from '../../admin/history/undo-planner.ts'
 import { systemClock as clock } from '../../base/clock.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
@@ -43,12 +43,13 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   connection.waitForCapacity()
   const store = new PostgresStore(connection)
   const changeLog = new ChangeLog(connection, setup.retention)
-  const rewind = rewindBy({ changeLog, model })
+  const rewind = createRewind({ changeLog, model })
   const undoPlanner = new UndoPlanner({ changeLog, model, clock })
   const convert = () => convertApis({ store, model, plugins, timeouts: apiTimeouts })
   const options = { model, clock, random, store, rewind, undoPlanner, apis: { convert, copyTokens } }
   const { path: spoolDir, copyDir } = workingDirAt(setup.workingDir)
-  const scanCopy = (take: TakeKind) => scanConfiguredRows(copyDir, model.entities, connection.keyring, take)
+  const scanCopy = (take: RowBatchHandler) =>
+    scanConfiguredRows(copyDir, model.entities, connection.keyring, take)
   const beforeWrite = () => node.call('beforeWrite')
   const abilities = node.forward(['findUnmet'])
   return serviceOf(new GatewayConfiguration({ ...options, abilities, scanCopy, spoolDir, beforeWrite }))
@@ -66,7 +67,8 @@ collectOnGrowth(clock, { heldBytes, collectNow }, floorBytes)
 flushCompileCache()
 
 const { promise: opened, resolve } = Promise.withResolvers<ConfigurationService>()
-const ask = <T>(call: Ask<T>) => opened.then(call).catch((error) => Promise.reject(encodeError(error)))
+const ask = <T>(call: ServiceCall<T>) =>
+  opened.then(call).catch((error) => Promise.reject(encodeError(error)))
 const writeText = (text: string) => node.call('writeText', text)
 const methods: ChildMethods = {
   open: (setup) => resolve(open(setup)),

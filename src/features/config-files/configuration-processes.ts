@@ -3,8 +3,11 @@
 // would use all cores for its garbage.
 
 import { type ChildProcess, fork } from 'node:child_process'
-import type { CopiedFile, ExportedFile, ExportRequest } from '../../admin/declarative/configuration.ts'
-import type { ConfigurationService, RunApart } from '../../admin/declarative/configuration-service.ts'
+import type { ExportedFile, ExportedLocalCopy, ExportRequest } from '../../admin/declarative/configuration.ts'
+import type {
+  ConfigurationService,
+  RunInChildProcess,
+} from '../../admin/declarative/configuration-service.ts'
 import type { WriteText } from '../../admin/declarative/export/export.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import { TroopError } from '../../base/errors.ts'
@@ -38,7 +41,7 @@ export interface ConfigurationSetup extends Pick<ModelOptions, 'streamListeners'
 export interface ChildMethods extends Omit<ConfigurationService, 'export' | 'exportCopy'> {
   /** The exports pass their text to `writeText`. */
   export(request: ExportRequest): Promise<ExportedFile>
-  exportCopy(request: ExportRequest): Promise<CopiedFile>
+  exportCopy(request: ExportRequest): Promise<ExportedLocalCopy>
   /** Comes first. It is a message because arguments of a process are public, and the setup has a password. */
   open(setup: ConfigurationSetup): void
   activateKey(database: DatabaseOptions, request: ActivationRequest): Promise<Committed<number>>
@@ -91,7 +94,7 @@ export class ConfigurationProcesses {
     this.#memory = memory
   }
 
-  readonly run: RunApart = (ask, isForReader) =>
+  readonly run: RunInChildProcess = (ask, isForReader) =>
     this.#run(isForReader ? 'reader' : 'writer', ({ service }) => ask(service), {
       findUnmet: (needs) =>
         this.#abilities.findUnmet(needs).catch((error) => Promise.reject(encodeError(error))),

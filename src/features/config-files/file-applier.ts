@@ -2,8 +2,12 @@
 // change.
 import { createHash } from 'node:crypto'
 import { fileActor, readAppliedFile } from '../../admin/declarative/applied-file.ts'
-import { charactersOf, createRunner, type RunApart } from '../../admin/declarative/configuration-service.ts'
-import { describeFault } from '../../admin/declarative/errors.ts'
+import {
+  createRunner,
+  maxExpandedSize,
+  type RunInChildProcess,
+} from '../../admin/declarative/configuration-service.ts'
+import { describeFileIssue } from '../../admin/declarative/errors.ts'
 import { contentsOf, inlineFiles, type NamedFile } from '../../admin/declarative/reading/input-files.ts'
 import type { LogView } from '../../admin/server/log-view.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -36,7 +40,7 @@ export interface FileApplierOptions extends Pick<ModelOptions, 'streamListeners'
   readonly abilities: NodeAbilities
   readonly store: Store
   /** Compares large files with the stored rows, so that this node answers others meanwhile. */
-  readonly runApart?: RunApart
+  readonly runApart?: RunInChildProcess
   readonly publish: (written: WriteResult) => Promise<DeliveryReport>
   readonly log: Pick<LogView, 'watch'>
   /** Name of this node. */
@@ -179,7 +183,7 @@ export class FileApplier {
     const model = new GatewayModel({ plugins: plugins(), clock, random, streamListeners })
     const inThisThread = { model, clock, random, store, abilities }
     let { run } = createRunner({ ...inThisThread, runApart })
-    const characters = charactersOf(request.files)
+    const characters = maxExpandedSize(request.files)
     for (let attempt = 1; ; attempt++) {
       const before = await readAppliedFile(store)
       const apply = run(characters, (service) => service.apply(request, fileActor, { before, digest, node }))
@@ -236,7 +240,7 @@ export class FileApplier {
 }
 
 function describe(fault: ReportedError): string {
-  return describeFault(fault) + (fault.hint === null ? '' : ` (${fault.hint})`)
+  return describeFileIssue(fault) + (fault.hint === null ? '' : ` (${fault.hint})`)
 }
 
 /** @throws {FilesRefused} */

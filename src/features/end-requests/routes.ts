@@ -7,7 +7,7 @@ import { SubjectUnknown } from '../../admin/history/errors.ts'
 import { findPresentOrDeleted, type HistorySources } from '../../admin/history/subject.ts'
 import { readInput } from '../../admin/kong3/input.ts'
 import { type AdminOperation, jsonResponse } from '../../admin/server/admin-operation.ts'
-import { nameNodes } from '../../admin/server/delivery.ts'
+import { setDeliveryHeaders } from '../../admin/server/delivery.ts'
 import { badRequest } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
 import { actorOf } from '../../admin/server/request.ts'
@@ -97,7 +97,7 @@ async function answer(ctx: RouterContext, options: EndRequestsOptions, call: Cal
   const end = async (ids: string[]) => {
     const ended = await options.endRequests({ kind, ids }, limitMs)
     options.logger.info('open requests ended', { caller: nameOfActor(actorOf(ctx)), name, ...ended })
-    nameNodes(ctx, { ...ended, of: ended.nodes })
+    setDeliveryHeaders(ctx, { ...ended, of: ended.nodes })
     return ended
   }
   // An id works without the datastore and its log. An open request with that id shows that it is no typing

@@ -10,11 +10,11 @@ import {
   queryParameter,
   text,
 } from '../../admin/server/admin-operation.ts'
-import { nameNodes } from '../../admin/server/delivery.ts'
+import { setDeliveryHeaders } from '../../admin/server/delivery.ts'
 import { AdminError, badRequest, notFound } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
 import { actorOf } from '../../admin/server/request.ts'
-import { isReader, notBySecret } from '../../admin/server/rights.ts'
+import { isReader, secretLookupError } from '../../admin/server/rights.ts'
 import { nameOfActor } from '../../base/actor.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -121,7 +121,7 @@ async function answer(
     throw badRequest(`period: this ${noun} has no limit per ${unknown}${choices}`)
   }
   const isSecret = limit.identifiers.includes('header')
-  if (isSecret && isReader(ctx)) throw notBySecret("a header's value")
+  if (isSecret && isReader(ctx)) throw secretLookupError("a header's value")
   const counter = await findCounter(ctx, store, plugin, limit.identifiers)
   const told = await ask({ plugin: String(plugin.id), ...counter, correction }, limit.isLocal)
   if (!told) throw new AdminError(503, `The counters for this ${noun} cannot be reached`)
@@ -131,7 +131,7 @@ async function answer(
     if (isBudget) logger.info('token usage corrected', { ...fields, team: caller, ...correction })
     else logger.info('limit usage corrected', { ...fields, subject: caller, ...subjects, ...correction })
   }
-  if (told.delivery) nameNodes(ctx, told.delivery)
+  if (told.delivery) setDeliveryHeaders(ctx, told.delivery)
   send(ctx, 200, told.usage)
 }
 

@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { reserved } from '../../admin/kong3/routes/plugin-routes.ts'
 import type { AdminOperation } from '../../admin/server/admin-operation.ts'
 import { count, jsonResponse, pathParameter, queryParameter } from '../../admin/server/admin-operation.ts'
-import { nameNodes } from '../../admin/server/delivery.ts'
+import { setDeliveryHeaders } from '../../admin/server/delivery.ts'
 import { badRequest } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
 import { parametersOf } from '../../admin/server/request.ts'
@@ -90,7 +90,7 @@ function changeRoute(
       const wanted = await readChange(ctx)
       const answers = await question.queryAll(cluster, wanted, options)
       const isAlready = answers.values().every((answer) => answer?.hasChanged === false)
-      nameNodes(ctx, deliveryOf(answers))
+      setDeliveryHeaders(ctx, deliveryOf(answers))
       send(ctx, 200, { message: isAlready ? `log level is already ${wanted.level}` : 'log level changed' })
     },
   }

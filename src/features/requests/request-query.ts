@@ -4,7 +4,7 @@ import { isIP } from 'node:net'
 import type { RouterContext } from '@koa/router'
 import { SubjectUnknown } from '../../admin/history/errors.ts'
 import { count, queryParameter, text } from '../../admin/server/admin-operation.ts'
-import { type CopyReadOptions, orFromCopy } from '../../admin/server/copy-reads.ts'
+import { type CopyReadOptions, withCopyFallback } from '../../admin/server/copy-reads.ts'
 import { parseFlag, parseInteger } from '../../admin/server/event-query.ts'
 import type { JsonObject } from '../../base/json.ts'
 import { canonicalHost, unbracketed } from '../../base/net/address.ts'
@@ -121,7 +121,7 @@ async function findIds(
     const rows = await Promise.all(tables.flatMap((table) => keys.map((key) => source.read(table, key))))
     ids = rows.flatMap((row) => (row ? String(row.id) : []))
   }
-  await orFromCopy(copy, findIn(store), findIn(copy?.store ?? store))(ctx)
+  await withCopyFallback(copy, findIn(store), findIn(copy?.store ?? store))(ctx)
   if (ids.length === 0) throw new SubjectUnknown(`the gateway has no ${kind} ${name}`)
   return ids
 }

@@ -4,14 +4,14 @@ import { isIP } from 'node:net'
 import { z } from 'zod'
 import { EntityReader } from '../../admin/kong3/entity-reader.ts'
 import { queryOf } from '../../admin/kong3/listing.ts'
-import { nothingFound, refuse } from '../../admin/kong3/refusal.ts'
+import { notFoundResponse, rejectWith } from '../../admin/kong3/rejections.ts'
 import {
   type AdminOperation,
   jsonResponse,
   pathParameter,
   queryParameter,
 } from '../../admin/server/admin-operation.ts'
-import { nameNodes, type WriteDelivery } from '../../admin/server/delivery.ts'
+import { setDeliveryHeaders, type WriteDelivery } from '../../admin/server/delivery.ts'
 import { AdminError } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
@@ -90,7 +90,7 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly A
     Entity,
   ]
   const findUpstream = async (key = ''): Promise<Row> =>
-    (await reader.find({ entity: upstreams }, key)) ?? refuse(nothingFound)
+    (await reader.find({ entity: upstreams }, key)) ?? rejectWith(notFoundResponse)
 
   const healthRoute: AdminOperation = {
     method: 'get',
@@ -147,7 +147,7 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly A
       const { id } = await findUpstream(ctx.params.upstreams)
       const parent = { field: 'upstream', id: id as string }
       const target = await reader.find({ entity: targets, parent }, ctx.params.targets ?? '')
-      const text = (target ?? refuse(nothingFound)).target as string
+      const text = (target ?? rejectWith(notFoundResponse)).target as string
       const marked = ctx.params.address && parseMarkedAddress(ctx.params.address, text)
       const delivery = await targetHealth.mark({
         upstream: id as string,
@@ -155,7 +155,7 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly A
         ...(marked && { address: marked }),
         isHealthy: verdict === 'healthy',
       })
-      nameNodes(ctx, delivery)
+      setDeliveryHeaders(ctx, delivery)
       ctx.status = 204
     },
   })

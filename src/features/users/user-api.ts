@@ -2,9 +2,9 @@
 
 import type { RouterContext } from '@koa/router'
 import { pageBody, parseOffset, parseSize } from '../../admin/kong3/listing.ts'
-import { refuse } from '../../admin/kong3/refusal.ts'
+import { rejectWith } from '../../admin/kong3/rejections.ts'
 import { abandonmentOf } from '../../admin/server/abandoned-write.ts'
-import { confirmRefusal, type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
+import { type DeliveryOptions, deliver, rethrowAfterReplication } from '../../admin/server/delivery.ts'
 import { AdminError, badRequest, notFound } from '../../admin/server/errors.ts'
 import { actorOf } from '../../admin/server/request.ts'
 import type { Actor } from '../../base/actor.ts'
@@ -122,7 +122,7 @@ export class UserApi {
     // Users rarely change, so one subject orders all of their writes.
     const written = await store
       .write(actor, run, { subjects: [usersTable.name], isAbandoned: abandonmentOf(ctx) })
-      .catch((error) => confirmRefusal(ctx, error, store, actor))
+      .catch((error) => rethrowAfterReplication(ctx, error, store, actor))
     await deliver(ctx, written, this.#options)
     return result
   }
@@ -147,6 +147,6 @@ export class UserApi {
 /** The usual response would show the hash of a token. */
 function refuseTaken(error: unknown, name: string): never {
   if (!(error instanceof AlreadyExists)) throw error
-  if (error.attribute === 'name') return refuse(uniqueViolation({ name }))
+  if (error.attribute === 'name') return rejectWith(uniqueViolation({ name }))
   throw new AdminError(409, 'Another user already has this token')
 }

@@ -1,7 +1,7 @@
 // Checks the bodies of requests about users, with the error bodies of other entities.
 
 import type { Input } from '../../admin/kong3/entity-writer.ts'
-import { refuse, requireValid } from '../../admin/kong3/refusal.ts'
+import { rejectWith, requireValid } from '../../admin/kong3/rejections.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { splitList } from '../../base/list.ts'
 import { hashToken } from '../../model/entities/users.ts'
@@ -86,7 +86,7 @@ function checkToken(token: string): Fault | undefined {
 }
 
 function refuseMember(name: string, text: string): never {
-  return refuse(schemaViolation(RecordFaults.of({ [name]: fault(text) })))
+  return rejectWith(schemaViolation(RecordFaults.of({ [name]: fault(text) })))
 }
 
 function fault(text: string): Fault {

@@ -3,19 +3,19 @@
 
 import type Router from '@koa/router'
 import type Koa from 'koa'
+import { needsToken } from '../../admin/server/access-control.ts'
 import type { AdminOperation } from '../../admin/server/admin-operation.ts'
 import {
   type AdminServerOptions,
   createAdminServer,
   dispatch,
-  type OtherMethod,
   parseWait,
   routerOf,
   serveRobots,
+  type UnsupportedMethodHandler,
 } from '../../admin/server/admin-server.ts'
 import { type CopyReadOptions, withCopyReads } from '../../admin/server/copy-reads.ts'
 import { AdminError, noContentType } from '../../admin/server/errors.ts'
-import { needsToken } from '../../admin/server/guard.ts'
 import { withSpecification } from '../../admin/server/openapi.ts'
 import { type ConfigurationFields, Redaction } from '../../admin/server/redaction.ts'
 import { send } from '../../admin/server/reply.ts'
@@ -82,7 +82,7 @@ export function createRouter(options: Kong08AdminOptions): Router {
 }
 
 /** As in 0.8, HEAD is accepted on every path. */
-const refuseMethod: OtherMethod = (ctx, allowed) => {
+const refuseMethod: UnsupportedMethodHandler = (ctx, allowed) => {
   if (ctx.method !== 'HEAD') throw new AdminError(405, 'Method not allowed', { Allow: allowed.join(', ') })
   send(ctx, 200, {})
 }

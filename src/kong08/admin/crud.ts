@@ -12,7 +12,7 @@ import { nest } from '../../admin/server/parameters.ts'
 import type { Redaction } from '../../admin/server/redaction.ts'
 import { send } from '../../admin/server/reply.ts'
 import { actorOf, addressOf, parametersOf } from '../../admin/server/request.ts'
-import { isReader, notBySecret } from '../../admin/server/rights.ts'
+import { isReader, secretLookupError } from '../../admin/server/rights.ts'
 import { checkCommitted, sendWarnings } from '../../admin/server/warning-header.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -96,7 +96,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
   }
 
   const check = (collection: Collection, { sent, input, seals }: Draft, mode: WriteMode): Row => {
-    sent.checkRoom?.()
+    sent.recheckMemory?.()
     const current = 'current' in mode ? mode.current : undefined
     const shape = collection.shapeOf?.({ ...current, ...input }) ?? collection.entity
     const row = validate(shape, { ...nestAttributes(sent, shape.fields), ...collection.scope }, mode, random)
@@ -167,7 +167,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
       const { size, page, filter } = request
       const secret =
         isReader(ctx) && Object.keys(filter).find((name) => holdsSecret(columnsForReaders(entity)[name]))
-      if (secret) throw notBySecret(secret)
+      if (secret) throw secretLookupError(secret)
       const { rows, total } = await store.list(entity, { ...filter, ...scope }, { size, page })
       const next = nextUrl(addressOf(ctx), request, total)
       send(ctx, 200, { data: rows.map((row) => show(ctx, entity, row)), total, ...(next && { next }) })

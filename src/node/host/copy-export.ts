@@ -4,7 +4,7 @@
 import { access, constants } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
-import type { TakeKind } from '../../admin/declarative/configuration-reader.ts'
+import type { RowBatchHandler } from '../../admin/declarative/configuration-reader.ts'
 import { exportGateway, type WriteText } from '../../admin/declarative/export/export.ts'
 import { yamlOf } from '../../admin/declarative/export/item-yaml.ts'
 import { countOtherRows, lineOf } from '../../admin/declarative/reading/other-rows.ts'
@@ -75,7 +75,7 @@ export async function exportCopy(
     const lines = yamlOf({ _rows: { [table]: rows.map(lineOf) } }).split('\n')
     await otherRows.add(lines.slice(skipped).join('\n'))
   }
-  const scan = async (take: TakeKind) => {
+  const scan = async (take: RowBatchHandler) => {
     const keyring = new Keyring(config.keyring_keys)
     snapshot = await readSnapshot(folder, systemClock, keyring, async (table, rows) => {
       const kind = kinds.get(table)
@@ -122,7 +122,7 @@ export async function scanConfiguredRows(
   folder: string,
   entities: ReadonlyMap<string, Entity>,
   keyring: Keyring,
-  take: TakeKind,
+  take: RowBatchHandler,
 ): Promise<Position> {
   const kinds = kindsByTable(entities)
   const { state } = await readSnapshot(folder, systemClock, keyring, (table, rows) => {

@@ -1,6 +1,6 @@
 // Errors of starting and stopping a node, and of its threads.
 
-import { describeFault, FileFault } from '../../admin/declarative/errors.ts'
+import { describeFileIssue, FileFault } from '../../admin/declarative/errors.ts'
 import { codeOf, describeError, TroopError } from '../../base/errors.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { serversOf } from '../../plugins/api/plugin-server.ts'
@@ -167,7 +167,7 @@ export class FilesRefused extends TroopError {
   readonly errors: readonly ReportedError[]
 
   constructor(errors: readonly ReportedError[]) {
-    super('files-refused', errors.map(describeFault).join('; '))
+    super('files-refused', errors.map(describeFileIssue).join('; '))
     this.errors = errors
   }
 

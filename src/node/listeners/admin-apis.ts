@@ -2,7 +2,7 @@
 
 import { createGatewayAdmin, type GatewayAdminOptions } from '../../admin/kong3/admin.ts'
 import { AdminServer, type AdminSetup } from '../../admin/listeners/admin-server.ts'
-import { findExposed } from '../../admin/server/guard.ts'
+import { findExposed } from '../../admin/server/access-control.ts'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import { codeOf } from '../../base/errors.ts'
 import {

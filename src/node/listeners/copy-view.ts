@@ -9,7 +9,7 @@ export function copyViewOf(agent: Agent): CopyView | undefined {
     copy && {
       store: new CopyStore((entity, read) => copy.read(entity, read)),
       position: () => copy.position,
-      isDatastoreAway: () => agent.isUnreachable(),
+      isDatastoreUnreachable: () => agent.isUnreachable(),
     }
   )
 }

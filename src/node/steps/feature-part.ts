@@ -1,11 +1,11 @@
 // The part of a feature that runs on a node: all that it adds to that node (docs/internals/contributing.md).
 
-import type { RunApart } from '../../admin/declarative/configuration-service.ts'
+import type { RunInChildProcess } from '../../admin/declarative/configuration-service.ts'
 import type { RouteContext } from '../../admin/kong3/admin.ts'
 import type { PluginRoute } from '../../admin/kong3/routes/plugin-routes.ts'
+import type { AccessControlOptions } from '../../admin/server/access-control.ts'
 import type { ActivityView } from '../../admin/server/activity-view.ts'
 import type { AdminOperation } from '../../admin/server/admin-operation.ts'
-import type { GuardOptions } from '../../admin/server/guard.ts'
 import type { JsonObject } from '../../base/json.ts'
 import type { QueryHandlers } from '../../cluster/cluster-query.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
@@ -61,7 +61,7 @@ export interface NamedParts {
   readonly cacheInvalidation: {
     readonly invalidator: { receiveFromDataPlane(batch: Invalidations): Promise<void> }
   }
-  readonly configFiles: { readonly runApart: RunApart }
+  readonly configFiles: { readonly runApart: RunInChildProcess }
   readonly explain: { explain(question: RequestToExplain): Promise<RequestExplanation> }
   readonly metrics: { text(): Promise<string> }
   readonly plugins: { routesOf(plugins: readonly Plugin[]): readonly PluginRoute[] }
@@ -73,5 +73,5 @@ export interface NamedParts {
   }
   readonly shadow: Required<Pick<RouteContext, 'sendShadowed'>>
   readonly targetHealth: { collectMarks(): Promise<unknown> }
-  readonly users: { access(): Pick<GuardOptions, 'users' | 'origins' | 'hasSignIn'> }
+  readonly users: { access(): Pick<AccessControlOptions, 'users' | 'origins' | 'hasSignIn'> }
 }

@@ -5,7 +5,10 @@ import { createServer, type IncomingMessage, request, type Server } from 'node:h
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
-import type { ConfigurationService, RunApart } from '../../../src/admin/declarative/configuration-service.ts'
+import type {
+  ConfigurationService,
+  RunInChildProcess,
+} from '../../../src/admin/declarative/configuration-service.ts'
 import { createGatewayAdmin, type GatewayAdminOptions } from '../../../src/admin/kong3/admin.ts'
 import { EventStreams } from '../../../src/admin/server/event-streams.ts'
 import { Redaction } from '../../../src/admin/server/redaction.ts'
@@ -112,7 +115,7 @@ describe('rights at the Admin API', () => {
       clock = new ManualClock()
       processes = []
       const endless = { plan: () => new Promise(() => {}) } as unknown as ConfigurationService
-      const runApart: RunApart = (work, isForReader) => {
+      const runApart: RunInChildProcess = (work, isForReader) => {
         processes.push(isForReader)
         return work(endless)
       }

@@ -86,7 +86,7 @@ describe('reads of the local copy', () => {
       })
       const away = new CopyStore(() => Promise.reject(new DatastoreAway(new Error('no answer'))))
       const store = new CopyStore((entity, read) => node.copy.read(entity, read))
-      const copy = { store, position: () => node.copy.position, isDatastoreAway: () => false }
+      const copy = { store, position: () => node.copy.position, isDatastoreUnreachable: () => false }
       cutOff = await startGatewayAdmin({ plugins, store: away, rowSearch: away, copy })
     })
     after(() => Promise.all([admin.stop(), cutOff.stop()]))

@@ -6,7 +6,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
-import type { ConfigurationService, RunApart } from '../../../src/admin/declarative/configuration-service.ts'
+import type {
+  ConfigurationService,
+  RunInChildProcess,
+} from '../../../src/admin/declarative/configuration-service.ts'
 import type { WriteText } from '../../../src/admin/declarative/export/export.ts'
 import { TroopError } from '../../../src/base/errors.ts'
 import { downloadExport } from '../../../src/cli/config/export-download.ts'
@@ -78,7 +81,7 @@ describe('an export that fails on the node', () => {
         throw new TroopError('out-of-memory', 'the job ran out of memory', { hint: 'add some' })
       },
     }
-    const runApart: RunApart = (ask) => ask(service as unknown as ConfigurationService)
+    const runApart: RunInChildProcess = (ask) => ask(service as unknown as ConfigurationService)
     const admin = await startGatewayAdmin({ plugins: [], store: new MemoryStore(), runApart })
     try {
       const response = await fetch(`${admin.origin}/config?at=1`)

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { GatewayConfiguration } from '../../../src/admin/declarative/configuration.ts'
-import { type RunApart, serviceOf } from '../../../src/admin/declarative/configuration-service.ts'
+import { type RunInChildProcess, serviceOf } from '../../../src/admin/declarative/configuration-service.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
 import type { LogFields, Logger } from '../../../src/base/logs/logger.ts'
@@ -87,7 +87,7 @@ describe('files that a node applies', () => {
     text: string,
     own = store,
     onPublish = () => {},
-    runApart?: RunApart,
+    runApart?: RunInChildProcess,
   ) => {
     const path = join(dir, `${node}.yml`)
     await writeFile(path, text)
@@ -151,7 +151,7 @@ describe('files that a node applies', () => {
       new GatewayConfiguration({ model, abilities, clock, random: systemRandom, store }),
     )
     let runs = 0
-    const runApart: RunApart = (ask) => {
+    const runApart: RunInChildProcess = (ask) => {
       runs++
       return ask(service)
     }

@@ -1,6 +1,6 @@
 // Collects the parts of exports and snapshots, for tests whose results fit into memory.
 import { tmpdir } from 'node:os'
-import type { TakeKind } from '../../../src/admin/declarative/configuration-reader.ts'
+import type { RowBatchHandler } from '../../../src/admin/declarative/configuration-reader.ts'
 import {
   type ExportOptions,
   exportGateway,
@@ -25,7 +25,7 @@ export async function exportRows(
   stored: StoredRows,
   options: Pick<ExportOptions, 'entities'> & Partial<ExportOptions>,
 ): Promise<string> {
-  const scan = async (take: TakeKind) => {
+  const scan = async (take: RowBatchHandler) => {
     for (const [kind, rows] of stored) await take(kind, rows)
   }
   const all = { tags: [], format: 'kong', nowMs: systemClock.now(), dir: tmpdir(), ...options } as const

@@ -4,7 +4,7 @@ import { readFile, stat, writeFile } from 'node:fs/promises'
 import https from 'node:https'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { refusal } from '../../../src/admin/declarative/configuration.ts'
+import { rejectionReport } from '../../../src/admin/declarative/configuration.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { askAdmin } from '../../../src/cli/admin-client.ts'
@@ -117,7 +117,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
       paths.push(String(request.url))
       response.writeHead(200, { 'content-type': 'application/json' })
       response.end(
-        JSON.stringify({ ...refusal([]), outcome: 'unchanged', position: 1, applied: 1, nodes: 1 }),
+        JSON.stringify({ ...rejectionReport([]), outcome: 'unchanged', position: 1, applied: 1, nodes: 1 }),
       )
     }
     const { code } = await apply(second, '--yes', '--admin', admin.url).finally(() => admin.stop())

@@ -1,13 +1,14 @@
-// Runs the checks for entities that cannot work on the entries of files, and gives each warning its line.
+// Checks the entities declared in configuration files for settings that cannot work, and attaches a file and
+// line to each warning.
 import type { Row } from '../../../base/json.ts'
 import { printPath } from '../../../model/checks/warnings.ts'
 import type { GatewayModel } from '../../../model/model.ts'
 import { CheckedRows, checkedKinds, type EntityWarning } from '../../../model/warnings/checked-rows.ts'
 import { findEntityWarnings } from '../../../model/warnings/entity-warnings.ts'
-import { describeOutside, type Entry, labelOf, type Outside } from '../entry.ts'
+import { describeExternalReference, type Entry, type ExternalReference, labelOf } from '../entry.ts'
 import { type FileWarning, HostSuspicious, PathLiteral, ValueDoubtful } from '../errors.ts'
 import type { Plan } from '../planning/plan.ts'
-import { findMember, placeOf } from '../yaml/source-locations.ts'
+import { findMember, locationOf } from '../yaml/source-locations.ts'
 
 const warningClasses = { 'path-literal': PathLiteral, 'host-suspicious': HostSuspicious }
 
@@ -17,9 +18,9 @@ export class EntryWarnings {
 
   /** Checks files without a datastore. Entries may have no id yet, so their index serves as one. */
   static ofEntries(entries: readonly Entry[]): EntryWarnings {
-    const positions = new Map(entries.map((entry, position) => [entry, position]))
-    const idOf = (other: Entry | Outside) =>
-      'entity' in other ? String(positions.get(other) ?? labelOf(other)) : describeOutside(other)
+    const entryIndexes = new Map(entries.map((entry, position) => [entry, position]))
+    const idOf = (other: Entry | ExternalReference) =>
+      'entity' in other ? String(entryIndexes.get(other) ?? labelOf(other)) : describeExternalReference(other)
     const rows = entries.map((entry) => {
       const references = [...entry.references].map(([field, other]) => [field, idOf(other)])
       return { entry, row: { ...entry.fields, ...Object.fromEntries(references), id: idOf(entry) } }
@@ -38,21 +39,21 @@ export class EntryWarnings {
   }
 
   find(model: GatewayModel): FileWarning[] {
-    return findEntityWarnings(this.rows, model).map((warning) => this.#place(warning))
+    return findEntityWarnings(this.rows, model).map((warning) => this.#toFileWarning(warning))
   }
 
-  #place({ row, path, message, hint, code }: EntityWarning): FileWarning {
+  #toFileWarning({ row, path, message, hint, code }: EntityWarning): FileWarning {
     const entry = this.#entries.get(row) as Entry
     const { source } = entry
     const member = findMember(source, ['url']) ?? findMember(source, path) ?? source
-    const place = { ...placeOf(member), entity: labelOf(entry), field: printPath(path) }
-    return new (code ? warningClasses[code] : ValueDoubtful)(message, place, hint)
+    const location = { ...locationOf(member), entity: labelOf(entry), field: printPath(path) }
+    return new (code ? warningClasses[code] : ValueDoubtful)(message, location, hint)
   }
 
   #nameOf(route: Row, subject: Row): string {
     const entry = this.#entries.get(route)
     if (!entry) return String(route.name ?? route.id)
-    const { file, line } = placeOf(entry.source)
+    const { file, line } = locationOf(entry.source)
     const isSameFile = entry.source.file === this.#entries.get(subject)?.source.file
     return `${route.name ? `${route.name} ` : ''}in line ${line}${isSameFile ? '' : ` of ${file}`}`
   }

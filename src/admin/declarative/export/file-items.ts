@@ -1,6 +1,6 @@
 // Turns stored rows into the items of a file. The file omits default values and the ids of named entities, so
-// the same configuration gives the same bytes. Consumers are the exception, since services know them by their
-// ids.
+// the same configuration gives the same bytes. Consumers are the exception, since upstream services identify
+// them by id.
 
 import type { Json, JsonObject, Row } from '../../../base/json.ts'
 import { rejectIfSealed } from '../../../base/sealed-row.ts'
@@ -17,18 +17,18 @@ export interface ItemOptions {
   readonly entities: ReadonlyMap<string, Entity>
   /** Only rows that have all these tags are exported. */
   readonly tags: readonly string[]
-  /** decK needs its own format: it refuses Kong's `_transform`, and some references unless they are maps. */
+  /** decK needs its own format: it rejects Kong's `_transform`, and some references unless they are maps. */
   readonly format: 'kong' | 'deck'
   /**
-   * Whether every consumer must get its id. Otherwise the id of a named consumer is only proposed, unless a
-   * plugin or a hash depends on it.
+   * Whether the exported id of every consumer is binding. Otherwise the id of a named consumer is only a
+   * proposal (see `keepExistingId`), unless a plugin or a hash depends on it.
    */
   readonly keepsConsumers?: boolean
   /** Whether the rows have masks in place of their secrets. */
   readonly isMasked?: boolean
   /**
-   * Whether the file is to restore a lost database. It then includes acme's certificates, all ids and all
-   * creation times.
+   * Whether the file is meant for restoring a lost database. It then includes acme's certificates, all ids
+   * and all creation times.
    */
   readonly isBackup?: boolean
 }
@@ -36,24 +36,23 @@ export interface ItemOptions {
 /** A member of a list at the top of the file, with the rows that are nested in it. */
 export interface Item {
   readonly kind: string
-  /** The items of a kind are sorted by it. */
-  readonly place: string
+  /** Orders the items of one entity type. */
+  readonly sortKey: string
   readonly fields: Record<string, Json>
   /**
-   * The secrets that look like placeholders. They are tagged `!!str`, or Troop would refuse to restore its
-   * own export.
+   * The secrets that look like placeholders. They are tagged `!!str`, or Troop would reject its own export.
    */
   readonly marked: Set<string>
 }
 
 /**
- * These kinds keep their default values. Without them, decK refuses some of the rows and sees a change in the
- * others.
+ * Entity types that are exported with their default values. Without the defaults, decK rejects some of these
+ * rows and reports a change for the rest.
  */
-const complete = ['jwt_secrets', 'oauth2_credentials']
+const kindsWithExplicitDefaults = ['jwt_secrets', 'oauth2_credentials']
 
 /** decK accepts the service of a route and the set of a key only as a map with a name or an id. */
-const referringByMap = ['routes', 'keys']
+const kindsWithMapReferences = ['routes', 'keys']
 
 /** The gateway sets these fields when it writes a row, so they are not exported as configuration. */
 const timeFields = ['created_at', 'updated_at', 'expires_at']
@@ -61,7 +60,7 @@ const timeFields = ['created_at', 'updated_at', 'expires_at']
 export function headerOf({ format, tags, isMasked }: ItemOptions): JsonObject {
   return {
     _format_version: '3.0',
-    // This key makes Troop, Kong and decK refuse the file, so the masks cannot be applied as secrets.
+    // This key makes Troop, Kong and decK reject the file, so the masks cannot be applied as secrets.
     ...(isMasked && { _secrets_masked: true }),
     ...(format === 'kong' && { _transform: false }),
     ...(format === 'deck' && tags.length > 0 && { _info: { select_tags: [...tags] } }),
@@ -70,9 +69,9 @@ export function headerOf({ format, tags, isMasked }: ItemOptions): JsonObject {
 
 /**
  * @param stored     one consumer with its rows, or all rows without a consumer; referenced kinds first
- * @param labels     finds the rows that these refer to
- * @param mentioned  the ids in the configurations of plugins; a consumer that they refer to must keep its id
- * @throws {RowUnopened}
+ * @param labels     finds the rows that `stored` refers to
+ * @param mentioned  the ids that appear in plugin configurations; a consumer with such an id must keep it
+ * @throws {RowUnopened} if a secret cannot be decrypted
  */
 export function itemsOf(
   stored: StoredRows,
@@ -83,60 +82,62 @@ export function itemsOf(
   const { entities, tags, format, keepsConsumers, isBackup = false } = options
   const isChosen = (entity: Entity, row: Row) => {
     if (tags.length === 0) return isBackup || !isIssuedRow(entity, row)
-    // Kong's tools cannot give tags to a link, so it goes with its consumer.
+    // Kong's tools cannot tag a link row (such as a group membership), so use the tags of its consumer.
     const owner = entity.links && !row.tags ? labels.find('consumers', row.consumer) : undefined
     return hasAllTags(owner ?? row, tags)
   }
   const written = new Map<Json | undefined, Pick<Item, 'fields' | 'marked'>>()
   const items: Item[] = []
-  const withOwnHash = [...stored].flatMap(([kind, rows]) => hashOwners(entities.get(kind), rows))
+  const idsUsedInHashes = [...stored].flatMap(([kind, rows]) => hashOwners(entities.get(kind), rows))
 
   const referenceTo = (kind: string, id: Json | undefined): Json => {
     const key = entities.get(kind)?.key
     return (key && labels.find(kind, id)?.[key]) || (id ?? null)
   }
-  const placed = (entity: Entity, rows: readonly Row[]) => {
+  const sortedRows = (entity: Entity, rows: readonly Row[]) => {
     const { name, key = 'id', keyWithin = key } = entity
-    const place = (row: Row) => JSON.stringify([row[name === 'plugins' ? 'name' : keyWithin] ?? null, row.id])
+    const sortKey = (row: Row) =>
+      JSON.stringify([row[name === 'plugins' ? 'name' : keyWithin] ?? null, row.id])
     const chosen = rows.filter((row) => isChosen(entity, row))
-    return chosen.map((row) => [place(row), row] as const).sort(byPlace)
+    return chosen.map((row) => [sortKey(row), row] as const).sort(bySortKey)
   }
 
   for (const [kind, rows] of stored) {
     const entity = entities.get(kind) as Entity
     const possibleParents = parentFieldsOf(entity)
-    for (const [place, row] of placed(entity, rows)) {
-      // Without the database, nobody can delete a damaged row, and the others must still be saved.
+    for (const [sortKey, row] of sortedRows(entity, rows)) {
+      // A backup tolerates undecryptable rows: without the database nobody can delete them, and the other
+      // rows must still be saved.
       if (!isBackup) rejectIfSealed(kind, row)
       const isNamed =
         ['plugins', 'acls', 'targets'].includes(kind) ||
         entity.links !== undefined ||
         (entity.key !== undefined && row[entity.key] !== null)
       const isMentioned =
-        kind === 'consumers' && (keepsConsumers || withOwnHash.includes(row.id) || mentioned.has(row.id))
+        kind === 'consumers' && (keepsConsumers || idsUsedInHashes.includes(row.id) || mentioned.has(row.id))
       const references = foreignFields(entity).filter(([name]) => row[name])
       const parents = references.filter(([name]) => possibleParents.includes(name))
       const [[parentField = '', parentKind = ''] = []] = parents.length === 1 ? parents : []
-      const inner = written.get(labels.find(parentKind, row[parentField]))
-      const outer = references.filter(([name]) => !(inner && name === parentField))
-      const usual = complete.includes(kind) ? {} : fieldsOf(entity, row)
-      const values = withoutDefaults(usual, own(entity, row))
+      const parentItem = written.get(labels.find(parentKind, row[parentField]))
+      const explicitReferences = references.filter(([name]) => !(parentItem && name === parentField))
+      const fieldsWithDefaults = kindsWithExplicitDefaults.includes(kind) ? {} : fieldsOf(entity, row)
+      const values = withoutDefaults(fieldsWithDefaults, plainFieldsOf(entity, row))
       const fields: Record<string, Json> = {
         ...(isBackup || !isNamed || isMentioned ? { id: row.id as string } : proposedId(kind, row, format)),
         ...(kind === 'services' ? withUrl(values, row) : values),
         ...(isBackup && { created_at: row.created_at ?? null }),
         ...expiryOf(row),
       }
-      for (const [name, reference] of outer) {
+      for (const [name, reference] of explicitReferences) {
         const other = referenceTo(reference, row[name])
-        const isMap = format === 'deck' && referringByMap.includes(kind)
+        const isMap = format === 'deck' && kindsWithMapReferences.includes(kind)
         fields[name] = isMap ? { [other === row[name] ? 'id' : 'name']: other } : other
       }
-      const marked = inner?.marked ?? new Set()
-      for (const { text } of findPlaceholderSecrets(entity, row)) marked.add(text)
-      written.set(row, { fields, marked })
-      if (inner) nest(inner.fields, entity, parentField, fields, format)
-      else items.push({ kind, place, fields, marked })
+      const literalStrings = parentItem?.marked ?? new Set()
+      for (const { text } of findPlaceholderSecrets(entity, row)) literalStrings.add(text)
+      written.set(row, { fields, marked: literalStrings })
+      if (parentItem) nest(parentItem.fields, entity, parentField, fields, format)
+      else items.push({ kind, sortKey, fields, marked: literalStrings })
     }
   }
   return items
@@ -151,7 +152,7 @@ function nest(
 ): void {
   const lists = parent as Record<string, Json[]>
   const link = entity.links?.[parentField]
-  // The short form has no room for an id or tags, and decK reads no other.
+  // The short form cannot hold an id or tags, but it is the only form that decK reads.
   const isShort = link && (format === 'deck' || Object.keys(fields).length === 1)
   const list = isShort ? link.list : entity.name
   lists[list] ??= []
@@ -160,7 +161,7 @@ function nest(
 
 /**
  * Returns the id of a consumer, unless an apply would derive the same one. decK gets no id, since it would
- * replace a consumer that has another.
+ * replace a consumer whose stored id differs.
  */
 function proposedId(kind: string, { id, username }: Row, format: ItemOptions['format']): JsonObject {
   if (kind !== 'consumers' || format === 'deck' || id === deriveId(kind, username as string)) return {}
@@ -178,7 +179,7 @@ function hashOwners(entity: Entity | undefined, rows: readonly Row[]): (Json | u
 }
 
 /** Returns the fields of a row except its id, references and times, with the name first. */
-function own(entity: Entity, row: Row): Row {
+function plainFieldsOf(entity: Entity, row: Row): Row {
   const names = Object.keys(entity.fields).filter(
     (name) => name !== 'id' && !timeFields.includes(name) && !entity.fields[name]?.reference && name in row,
   )
@@ -191,8 +192,8 @@ function withUrl(fields: JsonObject, { protocol, host, port, path }: Row): JsonO
   const isPlain =
     /^https?$/.test(String(protocol)) && /^[a-z\d_.-]+$/.test(String(host)) && !/[?#]/.test(String(path))
   if (!isPlain) return fields
-  const usual = protocol === 'https' ? 443 : 80
-  const url = `${protocol}://${host}${port === usual ? '' : `:${port}`}${path ?? ''}`
+  const defaultPort = protocol === 'https' ? 443 : 80
+  const url = `${protocol}://${host}${port === defaultPort ? '' : `:${port}`}${path ?? ''}`
   const { name = null, protocol: _protocol, host: _host, port: _port, path: _path, ...others } = fields
   return { ...(name !== null && { name }), url, ...others }
 }
@@ -203,6 +204,6 @@ function expiryOf({ expires_at = null, created_at }: Row): JsonObject {
   return { created_at: created_at as number, ttl: Math.round(Number(expires_at) / 1000 - Number(created_at)) }
 }
 
-function byPlace([a]: readonly [string, Row], [b]: readonly [string, Row]): number {
+function bySortKey([a]: readonly [string, Row], [b]: readonly [string, Row]): number {
   return a < b ? -1 : 1
 }

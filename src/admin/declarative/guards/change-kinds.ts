@@ -1,4 +1,4 @@
-// Finds the changes of a plan or an undo that need no judgement of their own.
+// Identifies the changes in a plan or an undo that need no separate security evaluation.
 import type { PluginRow } from '../../../model/entity-rows.ts'
 import type { Change } from '../planning/plan.ts'
 
@@ -10,16 +10,16 @@ export function isDescriptive({ action, fields }: Change): boolean {
 }
 
 /** Returns the ids of the rows that the changes create or delete. */
-export function passingIdsOf(changes: readonly Change[]): ReadonlySet<unknown> {
-  const passing = changes.filter(({ action }) => action !== 'update')
-  return new Set(passing.map(({ before, after }) => (before ?? after)?.id))
+export function createdOrDeletedIds(changes: readonly Change[]): ReadonlySet<unknown> {
+  const createdOrDeleted = changes.filter(({ action }) => action !== 'update')
+  return new Set(createdOrDeleted.map(({ before, after }) => (before ?? after)?.id))
 }
 
 /**
- * True if the plugin comes or goes with its route, service, consumer or group. The owner's change then tells
- * the effect.
+ * True if the plugin is created or deleted together with its route, service, consumer or group. The owner's
+ * change then accounts for the effect.
  */
-export function passesWithSubject(plugin: PluginRow, passingIds: ReadonlySet<unknown>): boolean {
+export function isCreatedOrDeletedWithOwner(plugin: PluginRow, ownerIds: ReadonlySet<unknown>): boolean {
   const { route, service, consumer, consumer_group } = plugin
-  return [route, service, consumer, consumer_group].some((id) => id && passingIds.has(id))
+  return [route, service, consumer, consumer_group].some((id) => id && ownerIds.has(id))
 }

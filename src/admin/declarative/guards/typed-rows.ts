@@ -1,4 +1,4 @@
-// Gives the rows of a configuration, and those of a change, the type of their kind.
+// Typed accessors for the rows of a configuration or a change, by entity type.
 
 import type { ConsumerRow, PluginRow, RouteRow, ServiceRow } from '../../../model/entity-rows.ts'
 import type { StoredRows } from '../planning/matching.ts'

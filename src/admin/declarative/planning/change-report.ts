@@ -20,11 +20,11 @@ type Difference = readonly [path: string, old: Json, next: Json]
 const impliedFields = ['id', 'created_at', 'updated_at', 'name', 'expires_at']
 
 export interface Masking {
-  /** Shows the texts that custom plugins do not declare as secrets. Never for a token that can only read. */
-  readonly showsCustomTexts?: boolean
+  /** Shows the strings that custom plugins do not declare as secrets. Never set for a read-only token. */
+  readonly showsCustomStrings?: boolean
   /** Shows the values that `maskRow` hides, except those of fields that are declared as secrets. */
   readonly showsValues?: boolean
-  /** Masks the fields that variables have filled. */
+  /** Used to mask the fields whose values came from environment variables. */
   readonly files?: FileSecrets | undefined
 }
 
@@ -33,23 +33,24 @@ export function reportChange(
   change: Change,
   entity: Entity,
   nameOf: Plan['nameOf'],
-  { showsCustomTexts = false, showsValues = false, files }: Masking = {},
+  { showsCustomStrings = false, showsValues = false, files }: Masking = {},
 ): ReportedChange {
   const real = reportRows(change, entity, nameOf)
-  const hide = (row: Row | undefined) => (showsValues ? row : row && maskRow(entity, row, !showsCustomTexts))
+  const hide = (row: Row | undefined) =>
+    showsValues ? row : row && maskRow(entity, row, !showsCustomStrings)
   const [before, after] = [hide(change.before), hide(change.after)]
   const isPlain = isDeepStrictEqual([before, after], [change.before, change.after])
   const masked = { ...change, ...(before && { before }), ...(after && { after }) }
   const shown = isPlain ? real : reportRows(masked, entity, nameOf)
   const fields = Object.entries(real.fields).map(([realPath, field]) => {
-    const path = pathIn(after, pathIn(before, realPath))
-    if (holdsDocument(realPath) && isPlainText(field)) return [path, sized(field)] as const
+    const path = truncateMaskedPath(after, truncateMaskedPath(before, realPath))
+    if (holdsDocument(realPath) && isPlainText(field)) return [path, maskedFieldWithSizes(field)] as const
     const isFilled = files?.isFilled(change.entry, realPath, field.new) && !entity.fields[realPath]?.reference
-    const values = (isFilled ? undefined : shown.fields[path]) ?? hidden(field)
+    const values = (isFilled ? undefined : shown.fields[path]) ?? maskedField(field)
     const changed = isPairList(after, path) || isPairList(before, path) ? changedNames(field) : []
     return [path, changed.length > 0 ? { ...values, changed } : values] as const
   })
-  // The key of a custom plugin's entity can be a masked text.
+  // The key of a custom plugin's entity can be a masked string.
   const hiddenKey = real.name !== null && real.name !== shown.name ? [real.name] : []
   const report = {
     ...shown,
@@ -81,19 +82,19 @@ function reportRows(change: Change, entity: Entity, nameOf: Plan['nameOf']): Rep
   }
 }
 
-/** A new value keeps its form, from which commands build the summary of a new entity. */
-function hidden({ old, new: next }: ReportedField): ReportedField {
+/** Masks a field. A newly set value keeps its structure, which the CLI uses to summarize a new entity. */
+function maskedField({ old, new: next }: ReportedField): ReportedField {
   return old === null ? { old, new: maskWithNames(next) } : { old: mask, new: next === null ? null : mask }
 }
 
-/** False for a sealed value, whose size is unknown, and for a custom plugin's field of another type. */
+/** False for an encrypted value, whose size is unknown, and for a custom plugin's field of another type. */
 function isPlainText({ old, new: next }: ReportedField): boolean {
   return [old, next].every((value) => value === null || (typeof value === 'string' && value !== mask))
 }
 
-function sized(field: ReportedField): ReportedField {
+function maskedFieldWithSizes(field: ReportedField): ReportedField {
   return {
-    ...hidden(field),
+    ...maskedField(field),
     ...(typeof field.old === 'string' && { old_bytes: documentBytes(field.old) }),
     ...(typeof field.new === 'string' && { new_bytes: documentBytes(field.new) }),
   }
@@ -134,7 +135,7 @@ function withoutFilledNames(report: ReportedChange, entity: Entity, files: FileS
  * Cuts a path where it enters a map with masked keys, and ends it with the mask. The full path would reveal a
  * key.
  */
-function pathIn(masked: Row | undefined, path: string): string {
+function truncateMaskedPath(masked: Row | undefined, path: string): string {
   const names = path.split('.')
   let value: Json | undefined = masked
   for (const [i, name] of names.entries()) {
@@ -184,7 +185,10 @@ function* differences(field: Field | undefined, path: string, old: Json, next: J
   else yield [path, old, next]
 }
 
-/** A list of records, and a record that is removed, are reported whole. */
+/**
+ * Whether the field contains a secret at any depth. Needed for values that are reported as one unit: lists of
+ * records, and removed records.
+ */
 function hasSecret({ encrypted, fields = {} }: Field): boolean {
   return encrypted === true || Object.values(fields).some(hasSecret)
 }

@@ -45,8 +45,8 @@ export function fieldsOf({ fields, variants }: Entity, row: Row): Fields {
  */
 export function canonicalText(field: Field | undefined, value: Json | undefined): string {
   if (Array.isArray(value)) {
-    const texts = value.map((element) => canonicalText(field?.elements, element))
-    return `[${(field?.type === 'set' ? texts.sort() : texts).join()}]`
+    const serialized = value.map((element) => canonicalText(field?.elements, element))
+    return `[${(field?.type === 'set' ? serialized.sort() : serialized).join()}]`
   }
   if (!isObject(value)) return JSON.stringify(value ?? null)
   const members = Object.keys(value)
@@ -59,27 +59,27 @@ export function canonicalText(field: Field | undefined, value: Json | undefined)
   return `{${members.join()}}`
 }
 
-const usualValues = new WeakMap<Field, Json>()
+const defaultValues = new WeakMap<Field, Json>()
 
 /**
- * Returns the default of a field. The result is cached, because an import asks for it many thousand times.
+ * Returns the default of a field. The result is cached, because an import needs it many thousands of times.
  */
-function usualValue(field: Field): Json | undefined {
-  if (!usualValues.has(field)) usualValues.set(field, fillRow({ field }, {}, () => null).field ?? null)
-  return usualValues.get(field)
+function defaultValue(field: Field): Json | undefined {
+  if (!defaultValues.has(field)) defaultValues.set(field, fillRow({ field }, {}, () => null).field ?? null)
+  return defaultValues.get(field)
 }
 
 /** Omits the fields that have their default value. */
 export function withoutDefaults(fields: Fields, row: JsonObject): JsonObject {
   return mapObject(row, (value, name) => {
     const field = fields[name]
-    if (isSameValue(field, value, field && usualValue(field))) return undefined
+    if (isSameValue(field, value, field && defaultValue(field))) return undefined
     return withoutInnerDefaults(field, value)
   })
 }
 
 /**
- * Descends into records, including records in lists: decK refuses a route whose `sources` have `port: null`.
+ * Descends into records, including records in lists: decK rejects a route whose `sources` have `port: null`.
  */
 function withoutInnerDefaults(field: Field | undefined, value: Json): Json {
   if (Array.isArray(value)) return value.map((element) => withoutInnerDefaults(field?.elements, element))

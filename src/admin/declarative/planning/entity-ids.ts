@@ -4,19 +4,19 @@
 import { hash } from 'node:crypto'
 
 /**
- * With this word in an entry's `_ignore`, which Kong skips, the `id` is only a proposal: a stored row with
- * the entry's name keeps its own id.
+ * If an entry's `_ignore` list (which Kong skips) contains this string, its `id` is only a proposal: a stored
+ * row with the entry's name keeps its own id.
  */
 export const keepExistingId = 'keep-existing-id'
 
-const root = Buffer.from('fd02801f09574a15a55ac8d9606f30b5', 'hex')
+const rootNamespace = Buffer.from('fd02801f09574a15a55ac8d9606f30b5', 'hex')
 
 /** Caches the UUID namespace of each entity. */
 const namespaces = new Map<string, Buffer>()
 
 /** @param key  a value that is unique among the entity's rows, such as the name of a service */
 export function deriveId(entity: string, key: string): string {
-  const namespace = namespaces.get(entity) ?? uuid5(root, entity)
+  const namespace = namespaces.get(entity) ?? uuid5(rootNamespace, entity)
   namespaces.set(entity, namespace)
   const hex = uuid5(namespace, key).toString('hex')
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`

@@ -9,9 +9,9 @@ import { type Change, referencesOf } from './plan.ts'
 /**
  * The most deletions that are examined per reference. Each costs a query, and can add a line to the report.
  */
-const examinedMax = 50
+const maxExaminedDeletions = 50
 
-/** Returns a sentence for each deletion that takes issued rows with it. */
+/** Returns a message for each deletion that also deletes issued rows. */
 export async function describeIssuedLosses(
   store: RowReader,
   entities: Iterable<Entity>,
@@ -41,11 +41,11 @@ async function lossesOf(
   const [anyRow] = await store.listById(table, { after: null, size: 1 })
   if (!anyRow) return []
   const losses: string[] = []
-  for (const { label, before } of deletions.slice(0, examinedMax)) {
+  for (const { label, before } of deletions.slice(0, maxExaminedDeletions)) {
     const { total } = await store.list(table, { [column]: String(before?.id) }, { size: 1, page: 1 })
     if (total > 0) losses.push(`deleting ${label} also deletes its ${issued.name} (${total})`)
   }
-  const [next, ...rest] = deletions.slice(examinedMax)
+  const [next, ...rest] = deletions.slice(maxExaminedDeletions)
   if (next)
     losses.push(`deleting ${rest.length + 1} more ${next.kind} also deletes any of their ${issued.name}`)
   return losses

@@ -1,7 +1,7 @@
-// Finds the changes that let callers of a model use more tokens, although no limit in the file has grown.
+// Finds the changes that let callers of an AI model use more tokens, although no limit in the file has grown.
 import { memberAt, type Row } from '../../../base/json.ts'
 import { BudgetLoosened } from '../errors.ts'
-import { placeOf } from '../yaml/source-locations.ts'
+import { locationOf } from '../yaml/source-locations.ts'
 import type { Change } from './plan.ts'
 
 export function describeLoosenedBudgets(changes: readonly Change[]): BudgetLoosened[] {
@@ -12,23 +12,23 @@ export function describeLoosenedBudgets(changes: readonly Change[]): BudgetLoose
   const deleted = budgets.flatMap(({ before, after }) => (before && !after ? [before] : []))
   const deletedByCaller = Map.groupBy(deleted, callerOf)
   return budgets.flatMap(({ before, after, entry, label }) => {
-    const former = after && (before ?? deletedByCaller.get(callerOf(after))?.[0])
-    if (!entry || !after || !former) return []
-    const place = { ...placeOf(entry.source), entity: label }
+    const previous = after && (before ?? deletedByCaller.get(callerOf(after))?.[0])
+    if (!entry || !after || !previous) return []
+    const location = { ...locationOf(entry.source), entity: label }
     const warnings: BudgetLoosened[] = []
-    if (capOf(former) && !capOf(after))
+    if (maxTokensOf(previous) && !maxTokensOf(after))
       warnings.push(
         new BudgetLoosened(
-          `the file removes max_tokens, so responses are no longer limited to ${capOf(former)} tokens`,
-          { ...place, field: 'config.max_tokens' },
-          `to keep that limit, set max_tokens: ${capOf(former)}`,
+          `the file removes max_tokens, so responses are no longer limited to ${maxTokensOf(previous)} tokens`,
+          { ...location, field: 'config.max_tokens' },
+          `to keep that limit, set max_tokens: ${maxTokensOf(previous)}`,
         ),
       )
-    if (scopeOf(former) !== scopeOf(after))
+    if (scopeOf(previous) !== scopeOf(after))
       warnings.push(
         new BudgetLoosened(
           'the budget moves to another route or service, where its counters start at zero',
-          place,
+          location,
           'to rename a route or service and keep the counters, specify its current id in the file',
         ),
       )
@@ -44,6 +44,6 @@ function scopeOf({ route, service }: Row): unknown {
   return route ?? service ?? null
 }
 
-function capOf(row: Row): unknown {
+function maxTokensOf(row: Row): unknown {
   return memberAt(row, ['config', 'max_tokens'])
 }

@@ -1,4 +1,5 @@
-// Finds the timeouts of services that a plan lowers. A shadow run calls no service, so it cannot try them.
+// Finds the service timeouts that a plan lowers. A shadow run (a test of the plan against live requests)
+// never calls a service, so it cannot test them.
 import type { Row } from '../../../base/json.ts'
 import { joinWithAnd } from '../../../base/list.ts'
 import { defaultTimeoutMs } from '../../../model/entities/services.ts'
@@ -14,9 +15,9 @@ export function loweredTimeouts({ changes }: Plan): string[] {
   const deletedByAddress = Map.groupBy(deleted, addressOf)
   return services.flatMap(({ before, after, label }) => {
     if (!after) return []
-    const former = before ? [before] : (deletedByAddress.get(addressOf(after)) ?? [])
+    const previousRows = before ? [before] : (deletedByAddress.get(addressOf(after)) ?? [])
     const lowered = timeoutFields.filter((field) =>
-      former.some((row) => timeoutOf(after, field) < timeoutOf(row, field)),
+      previousRows.some((row) => timeoutOf(after, field) < timeoutOf(row, field)),
     )
     return lowered.length > 0 ? `the lower ${joinWithAnd(lowered)} of ${label}` : []
   })

@@ -5,14 +5,14 @@
 // 2. by a unique key: for a plugin, its name and scope, then its instance name;
 // 3. if it has no name, by an id derived from its fields, which an earlier apply gave to the row.
 //
-// An id in the file replaces the stored id, because plugin configurations may refer to it. An id that
-// is only proposed counts after the unique keys, and takes the place of a derived id.
+// An id in the file replaces the stored id, because plugin configurations may refer to it. An id that is only
+// proposed (see `keepExistingId`) is tried after the unique keys, and is used instead of a derived id.
 
 import type { Json, JsonObject, Row } from '../../../base/json.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { configuredKinds } from '../../../model/stored.ts'
 import { mask } from '../../../model/tables/masks.ts'
-import { type Entry, isCredential, type Outside } from '../entry.ts'
+import { type Entry, type ExternalReference, isCredential } from '../entry.ts'
 import { canonicalText } from './comparison.ts'
 import { deriveId, keepExistingId } from './entity-ids.ts'
 
@@ -56,7 +56,7 @@ const identifyingFields: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** Matches an entry with a row, unless either is already matched. */
-type Take = (entry: Entry, row: Row | undefined) => void
+type MatchRow = (entry: Entry, row: Row | undefined) => void
 
 export class Matching {
   readonly #entities: ReadonlyMap<string, Entity>
@@ -100,28 +100,30 @@ export class Matching {
   }
 
   #matchKind(kind: string, entries: readonly Entry[], snis: readonly Entry[]): void {
-    const free = new Map((this.#stored.get(kind) ?? []).map((row) => [row.id as string, row]))
-    const found = new Map<Entry, Row>()
-    const take = (entry: Entry, row: Row | undefined) => {
-      if (row && !found.has(entry) && free.delete(row.id as string)) found.set(entry, row)
+    const unmatchedRows = new Map((this.#stored.get(kind) ?? []).map((row) => [row.id as string, row]))
+    const matchedRows = new Map<Entry, Row>()
+    const match = (entry: Entry, row: Row | undefined) => {
+      if (row && !matchedRows.has(entry) && unmatchedRows.delete(row.id as string))
+        matchedRows.set(entry, row)
     }
-    for (const entry of entries) take(entry, free.get(requiredIdOf(entry) ?? ''))
+    for (const entry of entries) match(entry, unmatchedRows.get(requiredIdOf(entry) ?? ''))
     for (const fields of uniqueKeys(this.#entity(kind))) {
-      if (free.size === 0) break
+      if (unmatchedRows.size === 0) break
       const rows = new Map<string | undefined, Row>()
-      for (const row of free.values()) rows.set(keyOf(fields.map((field) => row[field])), row)
+      for (const row of unmatchedRows.values()) rows.set(keyOf(fields.map((field) => row[field])), row)
       for (const entry of entries) {
         const key = keyOf(fields.map((field) => this.#valueOf(entry, field)))
-        if (key !== undefined) take(entry, rows.get(key))
+        if (key !== undefined) match(entry, rows.get(key))
       }
     }
-    for (const entry of entries) take(entry, free.get(entry.fields.id as string))
+    for (const entry of entries) match(entry, unmatchedRows.get(entry.fields.id as string))
     // Only an entry that has no row yet needs a derived id.
-    const derived = found.size < entries.length ? this.#deriveIds(entries, found) : new Map<Entry, string>()
+    const derived =
+      matchedRows.size < entries.length ? this.#deriveIds(entries, matchedRows) : new Map<Entry, string>()
     for (const [entry, id] of derived) this.#derivedIds.set(entry, id)
-    if (kind === 'certificates') this.#matchCertificates(entries, snis, derived, free, take)
-    this.#matchMaskedKeys(kind, entries, derived, free, take)
-    this.#chooseIds(kind, entries, derived, free, found)
+    if (kind === 'certificates') this.#matchCertificates(entries, snis, derived, unmatchedRows, match)
+    this.#matchMaskedKeys(kind, entries, derived, unmatchedRows, match)
+    this.#chooseIds(kind, entries, derived, unmatchedRows, matchedRows)
   }
 
   /**
@@ -132,19 +134,19 @@ export class Matching {
     kind: string,
     entries: readonly Entry[],
     derived: ReadonlyMap<Entry, string>,
-    free: ReadonlyMap<string, Row>,
-    take: Take,
+    unmatchedRows: ReadonlyMap<string, Row>,
+    match: MatchRow,
   ): void {
     const unique = uniqueKeys(this.#entity(kind)).flat()
     const masked = entries.filter(({ fields }) => unique.some((name) => fields[name] === mask))
     if (masked.length === 0) return
-    for (const entry of masked) take(entry, free.get(derived.get(entry) ?? ''))
-    const byConsumer = Map.groupBy(free.values(), ({ consumer }) => consumer as string | undefined)
+    for (const entry of masked) match(entry, unmatchedRows.get(derived.get(entry) ?? ''))
+    const byConsumer = Map.groupBy(unmatchedRows.values(), ({ consumer }) => consumer as string | undefined)
     for (const entry of masked) {
       const rows = byConsumer.get(this.#storedReference(entry, 'consumer'))
-      take(
+      match(
         entry,
-        rows?.find(({ id }) => free.has(id as string)),
+        rows?.find(({ id }) => unmatchedRows.has(id as string)),
       )
     }
   }
@@ -157,45 +159,45 @@ export class Matching {
     entries: readonly Entry[],
     snis: readonly Entry[],
     derived: ReadonlyMap<Entry, string>,
-    free: ReadonlyMap<string, Row>,
-    take: Take,
+    unmatchedRows: ReadonlyMap<string, Row>,
+    match: MatchRow,
   ): void {
-    const served = new Map(
+    const certificateIdBySni = new Map(
       (this.#stored.get('snis') ?? []).map((sni) => [sni.name, sni.certificate as string]),
     )
-    const named = snis.flatMap(({ fields, references }) => {
-      const row = free.get(served.get(fields.name as string) ?? '')
+    const sniMatches = snis.flatMap(({ fields, references }) => {
+      const row = unmatchedRows.get(certificateIdBySni.get(fields.name as string) ?? '')
       const certificate = references.get('certificate')
       return row && certificate && 'entity' in certificate ? [[certificate, row] as const] : []
     })
     const isSame = (entry: Entry, row: Row | undefined) => row?.cert === entry.fields.cert
     // The same certificate may be stored several times, so a row that also has the SNI or the derived id goes
     // first.
-    for (const [entry, row] of named) if (isSame(entry, row)) take(entry, row)
+    for (const [entry, row] of sniMatches) if (isSame(entry, row)) match(entry, row)
     for (const entry of entries) {
-      const row = free.get(derived.get(entry) ?? '')
-      if (isSame(entry, row)) take(entry, row)
+      const row = unmatchedRows.get(derived.get(entry) ?? '')
+      if (isSame(entry, row)) match(entry, row)
     }
-    const rows = Map.groupBy([...free.values()].sort(byId), ({ cert }) => cert)
+    const rows = Map.groupBy([...unmatchedRows.values()].sort(byId), ({ cert }) => cert)
     for (const entry of entries)
-      take(
+      match(
         entry,
-        rows.get(entry.fields.cert as string)?.find(({ id }) => free.has(id as string)),
+        rows.get(entry.fields.cert as string)?.find(({ id }) => unmatchedRows.has(id as string)),
       )
-    for (const [entry, row] of named) take(entry, row)
+    for (const [entry, row] of sniMatches) match(entry, row)
   }
 
   /**
    * Derives ids for entries that have none in the file, except named entries that are already matched. A
    * derived id may be in use, which `#chooseIds` resolves.
    */
-  #deriveIds(entries: readonly Entry[], found: ReadonlyMap<Entry, Row>): ReadonlyMap<Entry, string> {
+  #deriveIds(entries: readonly Entry[], matchedRows: ReadonlyMap<Entry, Row>): ReadonlyMap<Entry, string> {
     const counts = new Map<string, number>()
     const derived = entries.flatMap((entry) => {
       if (entry.fields.id) return requiredIdOf(entry) ? [] : [[entry, entry.fields.id as string] as const]
       const name = this.#nameOf(entry)
       if (name !== undefined)
-        return found.has(entry) ? [] : [[entry, deriveId(entry.entity.name, name)] as const]
+        return matchedRows.has(entry) ? [] : [[entry, deriveId(entry.entity.name, name)] as const]
       const text = this.#describe(entry)
       const count = counts.get(text) ?? 0
       counts.set(text, count + 1)
@@ -208,23 +210,24 @@ export class Matching {
     kind: string,
     entries: readonly Entry[],
     derived: ReadonlyMap<Entry, string>,
-    free: ReadonlyMap<string, Row>,
-    found: ReadonlyMap<Entry, Row>,
+    unmatchedRows: ReadonlyMap<string, Row>,
+    matchedRows: ReadonlyMap<Entry, Row>,
   ): void {
-    const idOf = (entry: Entry) => (requiredIdOf(entry) ?? found.get(entry)?.id) as string | undefined
+    const idOf = (entry: Entry) => (requiredIdOf(entry) ?? matchedRows.get(entry)?.id) as string | undefined
     const taken = new Set(entries.map(idOf))
     const stored = new Set((this.#stored.get(kind) ?? []).map(({ id }) => id))
     for (const entry of entries) {
       let id = idOf(entry)
       if (id !== undefined) {
-        this.#set(entry, found.get(entry), id)
+        this.#set(entry, matchedRows.get(entry), id)
         continue
       }
       id = derived.get(entry) as string
-      const isOwn = this.#nameOf(entry) === undefined
-      while (taken.has(id) || (stored.has(id) && !(isOwn && free.has(id)))) id = deriveId(kind, id)
+      const isUnnamed = this.#nameOf(entry) === undefined
+      while (taken.has(id) || (stored.has(id) && !(isUnnamed && unmatchedRows.has(id))))
+        id = deriveId(kind, id)
       taken.add(id)
-      this.#set(entry, free.get(id), id)
+      this.#set(entry, unmatchedRows.get(id), id)
     }
   }
 
@@ -244,7 +247,8 @@ export class Matching {
       return typeof text === 'string' ? text : (this.referenceOf(entry, field) ?? fields[field] ?? '')
     }
     const identifying = isCredential(entity) ? namingFieldsOf(entity) : identifyingFields[kind]
-    // Only the plugins of groups have this part, so that all others get the ids of the free Kong.
+    // Only plugins scoped to a consumer group add this part, so all other plugins get the same ids as in open
+    // source Kong.
     const group = kind === 'plugins' && entry.references.has('consumer_group') ? ['consumer_group'] : []
     if (identifying) return [kind, '*', ...[...identifying, ...group].map(written)].join(':')
     if (isCredential(entity)) return undefined
@@ -280,8 +284,8 @@ export class Matching {
     return this.#index(other).get(other.value)?.id as string | undefined
   }
 
-  /** Indexes the stored rows of a kind by the field that an outside reference uses. */
-  #index({ kind, by }: Outside): ReadonlyMap<Json | undefined, Row> {
+  /** Indexes the stored rows of a kind by the field that a reference to a row outside the files uses. */
+  #index({ kind, by }: ExternalReference): ReadonlyMap<Json | undefined, Row> {
     const name = `${kind} ${by}`
     const known = this.#indexes.get(name)
     if (known) return known

@@ -1,30 +1,30 @@
 // Reports the plugins, vaults and lists that the files use and this gateway lacks. If `--skip-unknown` omits
-// them, the warning also names the affected routes, because an omitted plugin may be their only guard.
+// them, the warning also lists the affected routes, because an omitted plugin may be their only protection.
 import { isObject, type Json, type JsonObject, type Row } from '../../../base/json.ts'
 import { joinWithAnd } from '../../../base/list.ts'
 import { hcvAlternativeHint } from '../../../model/errors.ts'
 import type { Entry, Omission } from '../entry.ts'
 import { type FileFault, NotSupported } from '../errors.ts'
-import { type Member, membersOf, placeOf, textOf } from '../yaml/source-locations.ts'
+import { locationOf, type Member, membersOf, textOf } from '../yaml/source-locations.ts'
 import type { FinalRow, Plan } from './plan.ts'
 
 /** Returns one error for all plugins, one for all vaults and one for all lists of entities. */
-export function refuseOmissions(omissions: readonly Omission[]): FileFault[] {
-  return [...Map.groupBy(omissions, ({ group }) => group).values()].map(refusalOf)
+export function omissionErrors(omissions: readonly Omission[]): FileFault[] {
+  return [...Map.groupBy(omissions, ({ group }) => group).values()].map(notSupportedError)
 }
 
-function refusalOf(omissions: readonly Omission[]): FileFault {
+function notSupportedError(omissions: readonly Omission[]): FileFault {
   const { group, source } = omissions[0] as Omission
   const names = Map.groupBy(omissions, ({ name }) => name)
   const isOne = group !== 'lists' && names.size === 1
   const kind = group === 'lists' ? '' : `${isOne ? group.replace(/s$/, '') : group} `
-  const place = { ...placeOf(source), entity: kind + listTimes(names) }
+  const location = { ...locationOf(source), entity: kind + listWithCounts(names) }
   const hint = group === 'vaults' && names.has('hcv') ? hcvAlternativeHint : undefined
-  return new NotSupported(`this gateway does not have ${isOne ? 'it' : 'them'}`, place, hint)
+  return new NotSupported(`this gateway does not have ${isOne ? 'it' : 'them'}`, location, hint)
 }
 
 /** Lists names with their counts: `opa (2 times) and saml`. */
-function listTimes(names: ReadonlyMap<string, readonly unknown[]>): string {
+function listWithCounts(names: ReadonlyMap<string, readonly unknown[]>): string {
   return joinWithAnd(
     [...names].map(([name, { length }]) => (length === 1 ? name : `${name} (${length} times)`)),
   )
@@ -44,18 +44,19 @@ export function describeOmissions(omissions: readonly Omission[], plan: Plan): F
     const entity = group === 'lists' ? name : `${group.replace(/s$/, '')} ${name}`
     const pronoun = group === 'lists' ? 'them' : 'it'
     const reason = `skipped${otherLines(uses)} because this gateway does not have ${pronoun}`
-    const message = routes.size === 0 ? reason : `${reason}; ${routesRun([...routes])} without ${pronoun}`
-    return new NotSupported(message, { ...placeOf(source), entity })
+    const message =
+      routes.size === 0 ? reason : `${reason}; ${routesRunPhrase([...routes])} without ${pronoun}`
+    return new NotSupported(message, { ...locationOf(source), entity })
   })
 }
 
 function otherLines(uses: readonly Omission[]): string {
-  const [, ...lines] = new Set(uses.map(({ source }) => String(placeOf(source).line)))
+  const [, ...lines] = new Set(uses.map(({ source }) => String(locationOf(source).line)))
   if (lines.length === 0) return ''
   return ` here and in ${lines.length === 1 ? 'line' : 'lines'} ${joinWithAnd(lines)}`
 }
 
-function routesRun(routes: readonly FinalRow[]): string {
+function routesRunPhrase(routes: readonly FinalRow[]): string {
   const names = joinWithAnd(routes.map(nameOf))
   return routes.length === 1 ? `route ${names} runs` : `routes ${names} run`
 }
@@ -67,7 +68,7 @@ function routesRun(routes: readonly FinalRow[]): string {
 function nameOf({ row, entry }: FinalRow): string {
   if (typeof row.name === 'string') return row.name
   if (!entry) return String(row.id)
-  const { file, line } = placeOf(entry.source)
+  const { file, line } = locationOf(entry.source)
   return `at ${file}:${line}`
 }
 
@@ -94,14 +95,14 @@ class RouteFinder {
 
   /** Returns the routes whose requests the omitted entity would have affected. */
   routesOf({ group, name, source, parent }: Omission): readonly FinalRow[] {
-    if (group === 'plugins') return this.#within(this.#scopeOf(source, parent))
+    if (group === 'plugins') return this.#routesInScope(this.#scopeOf(source, parent))
     if (group === 'vaults') return this.#referringTo(textOf(membersOf(source).get('prefix')))
     const items = [...membersOf(source).values()].filter(({ value }) => isObject(value))
     switch (name) {
       case 'filter_chains':
-        return items.flatMap((chain) => this.#within(this.#scopeOf(chain, parent)))
+        return items.flatMap((chain) => this.#routesInScope(this.#scopeOf(chain, parent)))
       case 'partials':
-        return parent?.entity.name === 'plugins' ? this.#within(this.#rows.get(parent)) : []
+        return parent?.entity.name === 'plugins' ? this.#routesInScope(this.#rows.get(parent)) : []
       default:
         return []
     }
@@ -124,7 +125,7 @@ class RouteFinder {
     return scope
   }
 
-  #within(scope: JsonObject | undefined): readonly FinalRow[] {
+  #routesInScope(scope: JsonObject | undefined): readonly FinalRow[] {
     if (!scope || scope.enabled === false) return []
     if (scope.route) return this.#byId.get(scope.route) ?? []
     return scope.service ? (this.#byService.get(scope.service) ?? []) : this.#all
@@ -133,7 +134,7 @@ class RouteFinder {
   #referringTo(prefix: string | undefined): readonly FinalRow[] {
     const refers = ({ row }: FinalRow) => JSON.stringify(row.config).includes(`{vault://${prefix}/`)
     const plugins = this.#plan.rowsOf('plugins').filter(refers)
-    return [...new Set(plugins.map(({ row }) => this.#within(row)))].flat()
+    return [...new Set(plugins.map(({ row }) => this.#routesInScope(row)))].flat()
   }
 }
 

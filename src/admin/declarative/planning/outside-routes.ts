@@ -1,5 +1,5 @@
-// Names the routes outside the tags of a plan that can lose requests or gain a plugin. The plan changes no
-// row of theirs, so its list of changes does not show them.
+// Warns about routes outside a plan's tags that can lose requests or gain a plugin. The plan does not change
+// their rows, so its list of changes does not show them.
 import type { Row } from '../../../base/json.ts'
 import type { PluginRow } from '../../../model/entity-rows.ts'
 import type { GatewayModel } from '../../../model/model.ts'
@@ -11,13 +11,13 @@ import type { CheckedRows } from '../../../model/warnings/checked-rows.ts'
 import { routeConditions } from '../../../model/warnings/equal-routes.ts'
 import { type Entry, labelOf } from '../entry.ts'
 import { OutsideTags } from '../errors.ts'
-import { placeOf } from '../yaml/source-locations.ts'
+import { locationOf } from '../yaml/source-locations.ts'
 import type { Change, Plan } from './plan.ts'
 
-/** A warning counts further routes. */
-const namesMax = 20
-/** So many comparisons take about a second. Only routes that share a host and a path are compared. */
-const comparisonsMax = 500_000
+/** The most routes that a warning lists by name. The rest are only counted. */
+const maxListedRoutes = 20
+/** This many comparisons take about a second. Only routes that share a host and a path are compared. */
+const maxComparisons = 500_000
 
 export const matchingFields = [...routeConditions, 'protocols', 'priority', 'regex_priority']
 const scopeFields = ['name', 'enabled', 'protocols', 'route', 'service', 'consumer', 'consumer_group']
@@ -44,8 +44,8 @@ class OutsideRoutes {
     this.#findGainedPlugins()
     this.#findLostRequests()
     const entry = this.#plan.changes.find((change) => change.entry)?.entry
-    if (entry && this.#comparisons > comparisonsMax) {
-      const { file } = placeOf(entry.source)
+    if (entry && this.#comparisons > maxComparisons) {
+      const { file } = locationOf(entry.source)
       const message = `${file} overlaps with too many routes outside the tags to compare them all`
       this.#warnings.push(new OutsideTags(message, { file }, 'check their requests with "troop explain"'))
     }
@@ -72,7 +72,7 @@ class OutsideRoutes {
       const plugin = after as PluginRow
       // A plugin of a team's own consumer runs on all routes, but only for that consumer.
       if (!plugin.route && !plugin.service && ownCallers.has(callersOf(plugin))) continue
-      if (this.#comparisons > comparisonsMax) return
+      if (this.#comparisons > maxComparisons) return
       const role = this.#model.streamRoleOf(plugin.name)
       const routes = this.#outside(rows.routesOf(plugin))
       this.#comparisons += routes.length
@@ -89,21 +89,30 @@ class OutsideRoutes {
   }
 
   #findLostRequests(): void {
-    const own = this.#newReaches()
-    if (own.length === 0) return
-    const losers = new Map<Row, Set<Row>>()
-    for (const [mine, other] of pairsOf(own, this.#outside(this.#rows.routes).flatMap(reachesOf))) {
-      if (++this.#comparisons > comparisonsMax) break
-      if (canTake(mine, other))
-        losers.set(mine.route, (losers.get(mine.route) ?? new Set<Row>()).add(other.route))
+    const changedPatterns = this.#newMatchPatterns()
+    if (changedPatterns.length === 0) return
+    const routesLosingTo = new Map<Row, Set<Row>>()
+    for (const [candidate, other] of pairsOf(
+      changedPatterns,
+      this.#outside(this.#rows.routes).flatMap(reachesOf),
+    )) {
+      if (++this.#comparisons > maxComparisons) break
+      if (canTakeRequests(candidate, other))
+        routesLosingTo.set(
+          candidate.route,
+          (routesLosingTo.get(candidate.route) ?? new Set<Row>()).add(other.route),
+        )
     }
     const hint = 'if this is not intended, give the route its own host or path'
     for (const { row, entry } of this.#plan.rowsOf('routes'))
-      this.#warn(entry, 'can take requests from', [...(losers.get(row) ?? [])], hint)
+      this.#warn(entry, 'can take requests from', [...(routesLosingTo.get(row) ?? [])], hint)
   }
 
-  /** A route also begins to take requests when it gets a service that is enabled. */
-  #newReaches(): Reach[] {
+  /**
+   * Returns the match patterns of the plan's routes that can start matching new requests. That includes
+   * routes whose service becomes enabled.
+   */
+  #newMatchPatterns(): Reach[] {
     const served = new Set(this.#rows.services.filter(({ enabled }) => enabled).map(({ id }) => id))
     const switched = new Set(this.#changesOf('services', ['enabled']).map(({ after }) => after?.id))
     const moved = this.#changesOf('routes', ['service']).filter(
@@ -135,17 +144,22 @@ class OutsideRoutes {
     const sorted = routes.toSorted((one, other) =>
       String(one.name ?? one.id) < String(other.name ?? other.id) ? -1 : 1,
     )
-    const message = `${effect} ${this.#rows.formatRoutes(sorted, entry.fields, namesMax)}, outside the tags`
-    this.#warnings.push(new OutsideTags(message, { ...placeOf(entry.source), entity: labelOf(entry) }, hint))
+    const message = `${effect} ${this.#rows.formatRoutes(sorted, entry.fields, maxListedRoutes)}, outside the tags`
+    this.#warnings.push(
+      new OutsideTags(message, { ...locationOf(entry.source), entity: labelOf(entry) }, hint),
+    )
   }
 }
 
-/** A tie counts, because ids decide it. Stream routes have another ranking, so any overlap counts. */
-function canTake(mine: Reach, other: Reach): boolean {
-  const lead = mine.tier - other.tier || mine.withinTier - other.withinTier
+/**
+ * True if the first route can take requests from the second. A tie in priority counts, because ids break it.
+ * Stream routes are ranked differently, so any overlap counts.
+ */
+function canTakeRequests(candidate: Reach, other: Reach): boolean {
+  const priorityDiff = candidate.tier - other.tier || candidate.withinTier - other.withinTier
   return (
-    (lead >= 0 || isStreamRoute(mine.route)) &&
-    !areMutuallyExclusive(mine.route, other.route) &&
-    canShadow(mine.route, other.route)
+    (priorityDiff >= 0 || isStreamRoute(candidate.route)) &&
+    !areMutuallyExclusive(candidate.route, other.route) &&
+    canShadow(candidate.route, other.route)
   )
 }

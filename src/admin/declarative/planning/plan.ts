@@ -8,7 +8,7 @@ import { isSealed } from '../../../base/sealed-row.ts'
 import type { Entity, Field, Fields } from '../../../model/schema.ts'
 import { configuredKinds, hasAllTags, isIssuedRow, tableOf } from '../../../model/stored.ts'
 import {
-  describeOutside,
+  describeExternalReference,
   type Entry,
   foreignFields,
   labelOf,
@@ -126,8 +126,8 @@ class Planner {
     const kinds = configuredKinds(this.#options.entities)
     const byKind = Map.groupBy(this.#options.entries, ({ entity }) => entity.name)
     for (const kind of kinds) this.#planKind(kind, byKind.get(kind) ?? [])
-    for (const kind of kinds) this.#findRepeatedValues(kind)
-    this.#findLostReferences()
+    for (const kind of kinds) this.#findDuplicateValues(kind)
+    this.#findDanglingReferences()
     const [plugins = [], routes = []] = ['plugins', 'routes'].map((kind) => this.#final.get(kind))
     this.#conflicts.push(...findUnservedPlugins(plugins, routes))
     return {
@@ -146,17 +146,17 @@ class Planner {
     const declared = entries.map((entry) => ({ entry, row: this.#rowOf(entry) }))
     const matched = new Set(entries.map((entry) => this.#matching.of(entry).stored))
     const others = (this.#options.stored.get(kind) ?? []).filter((row) => !matched.has(row))
-    const listing = this.#consumersThatList(kind)
+    const consumersWithList = this.#consumersThatList(kind)
     const { deleted = [], kept = [] } = Object.groupBy(others, (row) =>
-      this.#isManaged(kind, row) || (!row.tags && listing.has(row.consumer)) ? 'deleted' : 'kept',
+      this.#isManaged(kind, row) || (!row.tags && consumersWithList.has(row.consumer)) ? 'deleted' : 'kept',
     )
-    const followed = kept.map((row) => this.#follow(kind, row))
+    const keptWithNewIds = kept.map((row) => this.#withUpdatedReferences(kind, row))
     // Rows outside the file come first, so that a conflict is reported for the entry.
-    this.#final.set(kind, [...followed.map((row) => ({ row })), ...declared])
+    this.#final.set(kind, [...keptWithNewIds.map((row) => ({ row })), ...declared])
 
     for (const { entry, row } of declared) this.#planEntry(entry, row)
     for (const [at, before] of kept.entries()) {
-      const after = followed[at] as Row
+      const after = keptWithNewIds[at] as Row
       if (after !== before) this.#followers.push(this.#update(kind, before, after))
     }
     for (const before of deleted) {
@@ -177,12 +177,12 @@ class Planner {
     this.#checkOwner(entry, before)
     // References are first moved to their new ids, so a parent's new id is not reported as a change of this
     // row.
-    const followed = this.#follow(kind, before)
-    const fields = differingFields(this.#entity(kind), followed, after)
+    const keptWithNewIds = this.#withUpdatedReferences(kind, before)
+    const fields = differingFields(this.#entity(kind), keptWithNewIds, after)
     if (fields.length > 0) this.#changes.push({ ...this.#update(kind, before, after, fields), entry })
     else {
       this.#kept++
-      if (followed !== before) this.#followers.push(this.#update(kind, before, followed))
+      if (keptWithNewIds !== before) this.#followers.push(this.#update(kind, before, keptWithNewIds))
     }
   }
 
@@ -197,7 +197,9 @@ class Planner {
     return { action: 'update', kind, label: this.#before.of(kind, before), before, after: row, fields }
   }
 
-  /** Builds the row that Postgres will store for an entry. Generated values are kept from the stored row. */
+  /**
+   * Builds the row that Postgres will store for an entry. Generated values are reused from the stored row.
+   */
   #rowOf(entry: Entry): Row {
     const { entity, fields } = entry
     const { stored, id } = this.#matching.of(entry)
@@ -233,7 +235,7 @@ class Planner {
     if (other === undefined) return null
     const id = this.#matching.referenceOf(entry, field)
     if (id === undefined) {
-      const name = 'entity' in other ? labelOf(other) : describeOutside(other)
+      const name = 'entity' in other ? labelOf(other) : describeExternalReference(other)
       this.#conflicts.push({ entry, field, message: `${name} does not exist in the file or on the gateway` })
     }
     return id ?? null
@@ -243,7 +245,7 @@ class Planner {
    * Points a row's references at the new ids of their targets. Returns `row` itself if no target's id
    * changes.
    */
-  #follow(kind: string, row: Row): Row {
+  #withUpdatedReferences(kind: string, row: Row): Row {
     if (!this.#matching.hasMovedIds) return row
     const moved = referencesOf(this.#entity(kind)).flatMap(([name, other]) => {
       const ids = idsIn(row[name])
@@ -263,17 +265,17 @@ class Planner {
   }
 
   /**
-   * Returns the stored ids of the consumers that have a `groups` list in a tagged file. decK and Kong's paths
-   * cannot tag a membership, so by tags alone a consumer would keep its former group.
+   * Returns the stored ids of the consumers that have a `groups` list in a tagged file. decK and Kong's API
+   * cannot tag a membership, so going by tags alone, a consumer would keep its previous group.
    */
   #consumersThatList(kind: string): ReadonlySet<Json | undefined> {
     const { entries, scope } = this.#options
     const list = this.#entity(kind).links?.consumer?.list
     if (!list || !scope.tags?.length || scope.created) return new Set()
-    const listing = entries.filter(
+    const consumersWithList = entries.filter(
       ({ entity, source }) => entity.name === 'consumers' && isObject(source.value) && list in source.value,
     )
-    return new Set(listing.map((entry) => this.#matching.of(entry).stored?.id))
+    return new Set(consumersWithList.map((entry) => this.#matching.of(entry).stored?.id))
   }
 
   #isExpired({ expires_at = null }: Row): boolean {
@@ -281,8 +283,8 @@ class Planner {
   }
 
   /**
-   * Refuses to overwrite a row with other tags, since it may belong to another team. An untagged row may be
-   * adopted.
+   * Reports a conflict for a row that has other tags, since it may belong to another team. An untagged row
+   * may be adopted.
    */
   #checkOwner(entry: Entry, row: Row): void {
     const { tags } = this.#options.scope
@@ -292,7 +294,7 @@ class Planner {
     this.#conflicts.push({ entry, field: 'tags', message })
   }
 
-  #findRepeatedValues(kind: string): void {
+  #findDuplicateValues(kind: string): void {
     const entity = this.#entity(kind)
     for (const fields of [['id'], ...uniqueKeys(entity)]) {
       const owners = new Map<string, FinalRow>()
@@ -301,12 +303,17 @@ class Planner {
         if (key === undefined) continue
         const owner = owners.get(key)
         owners.set(key, final)
-        if (owner) this.#conflicts.push(this.#repeated(kind, fields, owner, final))
+        if (owner) this.#conflicts.push(this.#duplicateConflict(kind, fields, owner, final))
       }
     }
   }
 
-  #repeated(kind: string, fields: readonly string[], owner: FinalRow, { entry }: FinalRow): Conflict {
+  #duplicateConflict(
+    kind: string,
+    fields: readonly string[],
+    owner: FinalRow,
+    { entry }: FinalRow,
+  ): Conflict {
     const label = this.#after.of(kind, owner.row)
     const where = owner.entry
       ? 'it appears twice in the file'
@@ -317,10 +324,10 @@ class Planner {
   }
 
   /**
-   * Reports remaining rows that refer to a deleted row. Postgres would either delete them too or refuse the
+   * Reports remaining rows that refer to a deleted row. Postgres would either delete them too or reject the
    * deletion.
    */
-  #findLostReferences(): void {
+  #findDanglingReferences(): void {
     const deleted = new Map(this.#deletions.map((change) => [`${change.kind} ${change.before?.id}`, change]))
     if (deleted.size === 0) return
     for (const [kind, rows] of this.#final) {

@@ -1,4 +1,5 @@
-// Finds a plan's changes to the targets and health checks of upstreams, for a shadow run.
+// Finds a plan's changes to the targets and health checks of upstreams, for a shadow run (a test of the plan
+// against live requests).
 import { isDeepStrictEqual } from 'node:util'
 import { memberAt, type Row } from '../../../base/json.ts'
 import type { PlannedUpstream } from '../../../reports/shadow-report.ts'
@@ -7,16 +8,16 @@ import type { Change, Plan } from './plan.ts'
 
 /** Returns each upstream whose targets change, by its name. A removed upstream has no targets. */
 export function plannedUpstreams(plan: Plan, stored: StoredRows): Map<string, PlannedUpstream> {
-  const now = poolsOf((kind) => stored.get(kind) ?? [])
-  const afterwards = poolsOf((kind) => plan.rowsOf(kind).map(({ row }) => row))
+  const currentPools = poolsOf((kind) => stored.get(kind) ?? [])
+  const plannedPools = poolsOf((kind) => plan.rowsOf(kind).map(({ row }) => row))
   const planned = new Map<string, PlannedUpstream>()
-  for (const name of new Set([...now.keys(), ...afterwards.keys()])) {
-    const [before, after] = [now.get(name), afterwards.get(name)]
+  for (const name of new Set([...currentPools.keys(), ...plannedPools.keys()])) {
+    const [before, after] = [currentPools.get(name), plannedPools.get(name)]
     if (isDeepStrictEqual(before?.targets, after?.targets) && before?.hostHeader === after?.hostHeader)
       continue
-    const targets = [...(after?.targets ?? [])].map(([target, use]) => ({
+    const targets = [...(after?.targets ?? [])].map(([target, settings]) => ({
       target,
-      ...use,
+      ...settings,
       isNew: !before?.targets.has(target),
     }))
     planned.set(name, { threshold: after?.threshold ?? 0, targets })
@@ -27,20 +28,25 @@ export function plannedUpstreams(plan: Plan, stored: StoredRows): Map<string, Pl
 function poolsOf(rowsOf: (kind: string) => readonly Row[]) {
   const weighted = rowsOf('targets').filter(({ weight }) => weight !== 0)
   const byUpstream = Map.groupBy(weighted, ({ upstream }) => upstream)
-  const useOf = ({ weight, failover }: Row) => ({
+  const targetSettingsOf = ({ weight, failover }: Row) => ({
     weight: Number(weight ?? 100),
     isStandby: failover === true,
   })
   return new Map(
     rowsOf('upstreams').map((row) => {
-      const targets = new Map(byUpstream.get(row.id)?.map((one) => [String(one.target), useOf(one)]))
+      const targets = new Map(
+        byUpstream.get(row.id)?.map((one) => [String(one.target), targetSettingsOf(one)]),
+      )
       const threshold = Number(setting(row, 'threshold'))
       return [String(row.name), { hostHeader: row.host_header ?? null, threshold, targets }]
     }),
   )
 }
 
-/** True if the new health checks can take working targets out of service. A run sends no probe. */
+/**
+ * True if the new health checks can take working targets out of service. A shadow run cannot test them, since
+ * it sends no probes.
+ */
 export function risksTargets({ kind, before = {}, after }: Change): boolean {
   if (kind !== 'upstreams' || !after) return false
   const probeOf = (row: Row) =>

@@ -4,27 +4,30 @@ import { faultMessage } from '../../../model/errors.ts'
 import { Fault } from '../../../model/fault.ts'
 import type { Entry } from '../entry.ts'
 
-type Final = Iterable<{ readonly row: Row; readonly entry?: Entry }>
+type PlannedRows = Iterable<{ readonly row: Row; readonly entry?: Entry }>
 
 /**
  * Finds plugins that could never run. As in the Admin API, a plugin is checked only if it sets `protocols`
  * explicitly.
  */
 export function* findUnservedPlugins(
-  plugins: Final,
-  routes: Final,
+  plugins: PlannedRows,
+  routes: PlannedRows,
 ): Iterable<{ readonly entry: Entry; readonly field: string; readonly message: string }> {
-  const given = [...plugins].filter(({ entry }) => entry && (entry.source.value as JsonObject).protocols)
-  if (given.length === 0) return
+  const withExplicitProtocols = [...plugins].filter(
+    ({ entry }) => entry && (entry.source.value as JsonObject).protocols,
+  )
+  if (withExplicitProtocols.length === 0) return
   const all = [...routes].map(({ row }) => row)
   const byId = Map.groupBy(all, ({ id }) => id)
   const byService = Map.groupBy(all, ({ service }) => service)
-  for (const { entry, row } of given) {
-    const served = (row.route ? byId.get(row.route) : row.service && byService.get(row.service)) || []
-    const own = row.protocols as readonly string[]
-    const isShared = ({ protocols }: Row) => own.some((one) => (protocols as string[]).includes(one))
-    if (!entry || served.length === 0 || served.some(isShared)) continue
-    const fault = new Fault(row.route ? 'route-protocols' : 'service-protocols')
-    yield { entry, field: 'protocols', message: faultMessage(fault) }
+  for (const { entry, row } of withExplicitProtocols) {
+    const pluginRoutes = (row.route ? byId.get(row.route) : row.service && byService.get(row.service)) || []
+    const pluginProtocols = row.protocols as readonly string[]
+    const isShared = ({ protocols }: Row) =>
+      pluginProtocols.some((one) => (protocols as string[]).includes(one))
+    if (!entry || pluginRoutes.length === 0 || pluginRoutes.some(isShared)) continue
+    const error = new Fault(row.route ? 'route-protocols' : 'service-protocols')
+    yield { entry, field: 'protocols', message: faultMessage(error) }
   }
 }

@@ -7,18 +7,18 @@ export class RowLabels {
   readonly #entities: ReadonlyMap<string, Entity>
   readonly #rowsOf: (kind: string) => readonly Row[]
   readonly #indexes = new Map<string, ReadonlyMap<Json | undefined, Row>>()
-  readonly #others: RowLabels | undefined
+  readonly #fallback: RowLabels | undefined
 
   /**
    * @param rowsOf  called once per kind; later changes to its rows are not seen
-   * @param others  finds the rows that `rowsOf` lacks
+   * @param fallback  the fallback for rows that `rowsOf` lacks
    */
   constructor(
     entities: ReadonlyMap<string, Entity>,
     rowsOf: (kind: string) => readonly Row[],
-    others?: RowLabels,
+    fallback?: RowLabels,
   ) {
-    this.#others = others
+    this.#fallback = fallback
     this.#entities = entities
     this.#rowsOf = rowsOf
   }
@@ -28,7 +28,7 @@ export class RowLabels {
   }
 
   find(kind: string, id: Json | undefined): Row | undefined {
-    return id ? (this.#index(kind).get(id) ?? this.#others?.find(kind, id)) : undefined
+    return id ? (this.#index(kind).get(id) ?? this.#fallback?.find(kind, id)) : undefined
   }
 
   nameOf(kind: string, id: string): string | undefined {

@@ -1,4 +1,5 @@
-// Divides a plan for a shadow run: the rows that workers try, and the changes that no run can judge.
+// Prepares a plan for a shadow run, which tests it against live requests without applying it. Splits the plan
+// into the rows that workers try out and the changes that such a run cannot evaluate.
 import type { JsonObject, Row } from '../../../base/json.ts'
 import type { RouteRow } from '../../../model/entity-rows.ts'
 import type { GatewayModel } from '../../../model/model.ts'
@@ -9,8 +10,8 @@ import { tableOf } from '../../../model/stored.ts'
 import { isStreamRoute } from '../../../model/stream-plugins.ts'
 import type { Reference } from '../../../reports/request-explanation.ts'
 import { isDescriptive } from '../guards/change-kinds.ts'
-import { describeGuardChanges } from '../guards/guard-changes.ts'
 import { pluginRoles } from '../guards/plugin-roles.ts'
+import { describeSecurityChanges } from '../guards/security-changes.ts'
 import { type ChangeOf, finalRows, rowsOf } from '../guards/typed-rows.ts'
 import { loweredTimeouts } from './lowered-timeouts.ts'
 import type { StoredRows } from './matching.ts'
@@ -19,44 +20,59 @@ import { plannedUpstreams, risksTargets } from './planned-targets.ts'
 import { touchedRoutes } from './touched-routes.ts'
 
 export interface ShadowPlan {
-  /** See `ShadowOrder`. The rows hold secrets, so they travel only between nodes. */
+  /**
+   * The row changes, one JSON array per line; see `ShadowOrder`. The rows contain secrets, so they are only
+   * sent between nodes.
+   */
   readonly patches: string
   /** The routes that the patches touch. */
   readonly routes: readonly Reference[]
-  /** For example `changed service orders (port)`. */
+  /** The changes that the run cannot evaluate, such as `changed service orders (port)`. */
   readonly notJudged: readonly string[]
+  /** The changes that may weaken a security plugin. */
   readonly guardChanges: readonly string[]
   readonly risks: readonly Risk[]
-  /** Requests can come under an unchanged limit, as when a narrower one is deleted. */
+  /**
+   * Unchanged limits that may start to apply to more requests, e.g. when a more specific limit is deleted.
+   */
   readonly keptLimits: readonly Risk[]
-  /** True if the targets of an upstream change, which nodes of 0.6.0 do not see. */
+  /** True if the targets of an upstream change, which 0.6.0 nodes cannot detect. */
   readonly changesTargets: boolean
   /** The names of those upstreams that have a health threshold, which nodes before 0.8.0 ignore. */
   readonly underThreshold: readonly string[]
 }
 
-/** A change after which requests can be refused. Only the run shows whether it has judged that. */
+/**
+ * A change that may cause requests to be rejected. Whether it was actually tested is only known after the
+ * run. Kind `guard` is a security plugin, and `untried` is a change that no run can test.
+ */
 export type Risk = { readonly label: string } & (
   | { readonly kind: 'guard'; readonly name: string; readonly isForCallers: boolean }
   /** `perSecond` is the highest steady rate of one caller that fits into every window of the limit. */
   | { readonly kind: 'limit'; readonly id: string; readonly perSecond: number }
-  /** A consumer or a group may get a lower limit. Only requests that are known to be theirs can show that. */
+  /** A consumer or a group may get a lower limit. Only requests from those callers can reveal that. */
   | { readonly kind: 'limit-of-callers' }
   | { readonly kind: 'credential'; readonly entity: string }
   | { readonly kind: 'untried' }
 )
 
-/** A forecast reads no rows of these kinds, so their private keys need not travel. */
-const untriedKinds = ['certificates', 'ca_certificates', 'snis', 'upstreams', 'targets']
+/**
+ * A dry run of a request never reads these entity types, so their rows, which include private keys, are not
+ * sent.
+ */
+const unsentKinds = ['certificates', 'ca_certificates', 'snis', 'upstreams', 'targets']
 const routingKinds = ['services', 'routes', 'plugins', 'upstreams', 'targets']
 
-/** A file can change thousands of consumers. More changes of a kind than this are only counted. */
-const namedMax = 10
+/**
+ * A file can change thousands of consumers. If an entity type has more changes than this, they are counted
+ * instead of listed.
+ */
+const maxListedChanges = 10
 
 /** A connection may have closed before its request is compared, and then no longer has these values. */
 const socketFields = /net\.(dst\.ip|src\.port)/
 
-/** These settings of a limit decide which requests share a count. */
+/** These settings of a limit decide which requests share a counter. */
 const countingFields = [
   'limit_by',
   'identifier',
@@ -66,9 +82,9 @@ const countingFields = [
   'policy',
   'strategy',
 ]
-/** Over this time, each window of a limit has its effect. */
+/** Long enough for every window of a rate limit to take effect. */
 const yearSeconds = 31_536_000
-/** A limit is no lower only if it allows as much in each of these times. */
+/** A new limit counts as not lower only if it allows at least as many requests in each of these periods. */
 const comparedSeconds = [1, 60, 3600, 86_400, yearSeconds]
 
 const verbs = { create: 'new', update: 'changed', delete: 'deleted' }
@@ -77,7 +93,7 @@ export function shadowPlanOf(plan: Plan, stored: StoredRows, model: GatewayModel
   const entityOf = (kind: string) => model.entities.get(kind) as Entity
   const patch = (kind: string, old: Row | null, next: Row | null) =>
     JSON.stringify([tableOf(entityOf(kind)).name, old, next])
-  const writes = writesOf(plan).filter(({ kind }) => !untriedKinds.includes(kind))
+  const writes = writesOf(plan).filter(({ kind }) => !unsentKinds.includes(kind))
   const upstreams = plannedUpstreams(plan, stored)
   // All removals come first, since a row can take over the id of another one.
   const patches = [
@@ -89,14 +105,16 @@ export function shadowPlanOf(plan: Plan, stored: StoredRows, model: GatewayModel
     }),
   ]
   const changes = plan.changes.filter(({ kind }) => routingKinds.includes(kind))
-  const unjudged = plan.changes.filter((change) => !isJudged(change, entityOf(change.kind)))
+  const unevaluated = plan.changes.filter((change) => !isFullyEvaluated(change, entityOf(change.kind)))
   return {
     patches: patches.join('\n'),
     routes: touchedRoutes({ changes, rowsOf: plan.rowsOf }).map(({ id, name }) => ({ id, name })),
-    notJudged: [...Map.groupBy(unjudged, ({ kind }) => kind)].flatMap(([kind, some]) =>
-      some.length > namedMax ? `${some.length} changed ${kind}` : some.map(describe),
+    notJudged: [...Map.groupBy(unevaluated, ({ kind }) => kind)].flatMap(([kind, kindChanges]) =>
+      kindChanges.length > maxListedChanges
+        ? `${kindChanges.length} changed ${kind}`
+        : kindChanges.map(describe),
     ),
-    guardChanges: describeGuardChanges(plan, stored, model),
+    guardChanges: describeSecurityChanges(plan, stored, model),
     risks: [
       ...plan.changes.flatMap((change) => riskOf(change, model) ?? []),
       ...changedLimitsOfCallers(plan, model),
@@ -115,8 +133,8 @@ function riskOf(change: Change, model: GatewayModel): Risk | undefined {
   if (change.kind !== 'plugins')
     return change.before?.consumer ? { label, kind: 'credential', entity: change.kind } : undefined
   const { before, after, fields } = change as ChangeOf<'plugins'>
-  const { isGuard, isLimit } = pluginRoles(model)
-  if (!after || !isGuard(after)) return undefined
+  const { isSecurityPlugin, isLimit } = pluginRoles(model)
+  if (!after || !isSecurityPlugin(after)) return undefined
   if (!isLimit(after)) return { label, kind: 'guard', name: after.name, isForCallers: !!callersOf(after) }
   const { allowance, dependsOnTraffic } = model.entities.get('plugins')?.traitsOf?.(after) ?? {}
   if (!allowance) return dependsOnTraffic ? { label, kind: 'untried' } : undefined
@@ -129,7 +147,10 @@ function riskOf(change: Change, model: GatewayModel): Risk | undefined {
   return { label, kind: 'limit', id: after.id, perSecond: allowance(after.config, yearSeconds) / yearSeconds }
 }
 
-/** Callers that lose their own limit come under another one of that plugin, if there is any. */
+/**
+ * Finds consumers and groups that may get a lower limit. Callers that lose their own limit fall back to a
+ * wider configuration of that plugin, if there is one.
+ */
 function changedLimitsOfCallers(plan: Plan, model: GatewayModel): Risk[] {
   const { isLimit } = pluginRoles(model)
   const widerLimits = new Set(
@@ -164,22 +185,23 @@ function keptLimitsOf(plan: Plan, stored: StoredRows, model: GatewayModel): Risk
 }
 
 /**
- * True if the comparison of a request shows the whole effect of the change. Changes for single callers are
- * tried too, but never count as judged: the sample may lack these callers.
+ * True if comparing a request's handling before and after shows the full effect of the change. Changes for
+ * individual callers are tested too, but never count as evaluated, because the sampled traffic may not
+ * include them.
  */
-function isJudged({ kind, action, before, after, fields }: Change, entity: Entity): boolean {
+function isFullyEvaluated({ kind, action, before, after, fields }: Change, entity: Entity): boolean {
   const changesOnly = (...names: string[]) =>
     action === 'update' && fields.every((field) => names.includes(field))
   const rows = [before, after].filter((row) => row !== undefined)
   if (changesOnly('tags')) return true
   if (kind === 'services') return action === 'delete' || changesOnly('tags', 'name', 'enabled')
   if (kind === 'plugins')
-    return rows.every((row) => !row.consumer && !row.consumer_group && isCompared(row, entity))
+    return rows.every((row) => !row.consumer && !row.consumer_group && hasComparableEffect(row, entity))
   if (kind !== 'routes' || fields.some((field) => field.endsWith('_buffering'))) return false
   return !rows.some((row) => isStreamRoute(row as RouteRow) || socketFields.test(String(row.expression)))
 }
 
-function isCompared(row: Row, { traitsOf }: Entity): boolean {
+function hasComparableEffect(row: Row, { traitsOf }: Entity): boolean {
   const traits = traitsOf?.(row)
   const role = declaredRole(traits, row.config as JsonObject)
   if (role === 'harmless') return row.name === 'cors' || row.name === 'redirect' || editsOnlyHeaders(row)

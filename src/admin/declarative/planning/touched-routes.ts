@@ -6,20 +6,20 @@ import type { Change, Plan } from './plan.ts'
 type Changes = Pick<Plan, 'changes' | 'rowsOf'>
 
 /** In a set of route and service ids, this value means that every route is affected. */
-const everywhere = '*'
+const allRoutes = '*'
 
 export function touchedRoutes(plan: Changes): TouchedRoute[] {
-  const reached = canaryScopes(plan)
-  if (reached.size === 0) return changedRoutes(plan)
+  const affectedIds = canaryScopes(plan)
+  if (affectedIds.size === 0) return changedRoutes(plan)
   const changes = plan.changes.filter((change) => !advancesCanary(change))
   const byId = new Map(
     changedRoutes({ changes, rowsOf: (kind) => plan.rowsOf(kind) }).map((route) => [route.id, route]),
   )
-  for (const row of rowsOf(plan, 'routes').filter((route) => isReached(route, reached))) {
+  for (const row of rowsOf(plan, 'routes').filter((route) => isAffected(route, affectedIds))) {
     const known = byId.get(row.id as string)
     byId.set(
       row.id as string,
-      known ? { ...known, canary: 'also' } : { ...touched(row, null), canary: 'only' },
+      known ? { ...known, canary: 'also' } : { ...toTouchedRoute(row, null), canary: 'only' },
     )
   }
   return [...byId.values()]
@@ -50,23 +50,25 @@ function canaryScopes(plan: Changes): ReadonlySet<unknown> {
 }
 
 /**
- * A change that ends, moves or shrinks a canary is judged like any other: its undo must not give a bad canary
- * more callers.
+ * True if the change starts or expands a canary. A change that ends, moves or shrinks a canary is evaluated
+ * like any other, because undoing it must not send more callers to a bad canary.
  */
 function advancesCanary({ kind, before, after }: Change): boolean {
   if (kind !== 'plugins' || !after || !isCanary(after)) return false
   if (!before || !isCanary(before)) return true
-  const [was, is] = [before.config as Row, after.config as Row]
+  const [oldConfig, newConfig] = [before.config as Row, after.config as Row]
   const isSameCanary = ['upstream_host', 'upstream_port', 'upstream_uri'].every(
-    (field) => was[field] === is[field],
+    (field) => oldConfig[field] === newConfig[field],
   )
-  return scopeOf(before) === scopeOf(after) && !(isSameCanary && shrinks(was, is))
+  return scopeOf(before) === scopeOf(after) && !(isSameCanary && shrinks(oldConfig, newConfig))
 }
 
-function shrinks(was: Row, is: Row): boolean {
-  if (was.hash === 'allow' && is.hash === 'allow') return addsGroup(is, was) && !addsGroup(was, is)
-  if (was.hash === 'deny' && is.hash === 'deny') return addsGroup(was, is) && !addsGroup(is, was)
-  return reachOf(is) < reachOf(was)
+function shrinks(oldConfig: Row, newConfig: Row): boolean {
+  if (oldConfig.hash === 'allow' && newConfig.hash === 'allow')
+    return addsGroup(newConfig, oldConfig) && !addsGroup(oldConfig, newConfig)
+  if (oldConfig.hash === 'deny' && newConfig.hash === 'deny')
+    return addsGroup(oldConfig, newConfig) && !addsGroup(newConfig, oldConfig)
+  return canaryPercentage(newConfig) < canaryPercentage(oldConfig)
 }
 
 function addsGroup(from: Row, to: Row): boolean {
@@ -75,44 +77,53 @@ function addsGroup(from: Row, to: Row): boolean {
 }
 
 /**
- * Estimates the percentage of callers. Groups are taken to be small, and a share that grows with time ends at
- * 100.
+ * Estimates the percentage of callers that get the canary. Groups are assumed to be small, and a share that
+ * grows over time counts as 100.
  */
-function reachOf({ hash, percentage }: Row): number {
+function canaryPercentage({ hash, percentage }: Row): number {
   if (hash === 'allow') return Number.MIN_VALUE
   return hash === 'deny' ? 100 : Number(percentage ?? 100)
 }
 
-/** A custom plugin may have the same name. */
+/**
+ * True for the built-in canary plugin. Checks a config field too, because a custom plugin may have the same
+ * name.
+ */
 function isCanary({ name, enabled, config }: Row): boolean {
   return name === 'canary' && enabled !== false && (config as Row | null)?.upstream_fallback !== undefined
 }
 
 function scopeOf({ route, service }: Row): unknown {
-  return route ?? service ?? everywhere
+  return route ?? service ?? allRoutes
 }
 
-function isReached({ id, service }: Row, reached: ReadonlySet<unknown>): boolean {
-  return [everywhere, id, service].some((one) => reached.has(one))
+function isAffected({ id, service }: Row, affectedIds: ReadonlySet<unknown>): boolean {
+  return [allRoutes, id, service].some((one) => affectedIds.has(one))
 }
 
 function changedRoutes(plan: Changes): TouchedRoute[] {
   const own = plan.changes.filter(({ kind }) => kind === 'routes').flatMap(ownChanges)
   const ownIds = new Set(own.map(({ id }) => id))
-  const reached = reachedIds(plan)
+  const affectedIds = affectedScopeIds(plan)
   // A disabled service's routes take no requests, so enabling or disabling it counts as an update of each
   // route.
   const switched = new Set(plan.changes.filter(switchesService).map(({ after }) => after?.id))
   const others = rowsOf(plan, 'routes')
     .filter(({ id }) => !ownIds.has(id as string))
-    .filter((route) => isReached(route, reached))
-  return [...own, ...others.map((route) => touched(route, switched.has(route.service) ? 'update' : null))]
+    .filter((route) => isAffected(route, affectedIds))
+  return [
+    ...own,
+    ...others.map((route) => toTouchedRoute(route, switched.has(route.service) ? 'update' : null)),
+  ]
 }
 
 /** Requests are counted by route id, so a change of id is reported as a deletion and a creation. */
 function ownChanges({ before, after }: Change): TouchedRoute[] {
-  if (after && before?.id === after.id) return [touched(after, 'update')]
-  return [...(before ? [touched(before, 'delete')] : []), ...(after ? [touched(after, 'create')] : [])]
+  if (after && before?.id === after.id) return [toTouchedRoute(after, 'update')]
+  return [
+    ...(before ? [toTouchedRoute(before, 'delete')] : []),
+    ...(after ? [toTouchedRoute(after, 'create')] : []),
+  ]
 }
 
 function switchesService({ kind, fields }: Change): boolean {
@@ -120,7 +131,7 @@ function switchesService({ kind, fields }: Change): boolean {
 }
 
 /** Returns the ids of the routes and services that the changed rows belong to. */
-function reachedIds(plan: Changes): ReadonlySet<unknown> {
+function affectedScopeIds(plan: Changes): ReadonlySet<unknown> {
   const servicesByHost = Map.groupBy(rowsOf(plan, 'services'), ({ host }) => host)
   const upstreamNames = new Map(rowsOf(plan, 'upstreams').map(({ id, name }) => [id, name]))
   const servicesOf = (upstream: Row[string] | undefined) =>
@@ -131,7 +142,7 @@ function reachedIds(plan: Changes): ReadonlySet<unknown> {
     if (kind === 'upstreams') return servicesOf(row.name)
     if (kind === 'targets') return servicesOf(upstreamNames.get(row.upstream))
     // Consumers, credentials, certificates and vaults can matter on any route.
-    return [everywhere]
+    return [allRoutes]
   }
   return new Set(
     plan.changes.flatMap(({ kind, before, after }) =>
@@ -144,6 +155,6 @@ function rowsOf(plan: Changes, kind: string): Row[] {
   return plan.rowsOf(kind).map(({ row }) => row)
 }
 
-function touched({ id, name = null }: Row, action: TouchedRoute['action']): TouchedRoute {
+function toTouchedRoute({ id, name = null }: Row, action: TouchedRoute['action']): TouchedRoute {
   return { id: id as string, name: name as string | null, action }
 }

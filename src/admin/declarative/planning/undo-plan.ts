@@ -5,7 +5,7 @@ import type { UndoReport } from '../../../reports/undo.ts'
 import type { StoredRows } from './matching.ts'
 import type { Plan } from './plan.ts'
 
-/** The rows that a job concerns, as of a position. */
+/** The rows that a plan or an undo needs, as of a position in the change log. */
 export interface Snapshot {
   readonly stored: StoredRows
   readonly position: Position

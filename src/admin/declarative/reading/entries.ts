@@ -1,5 +1,5 @@
 // Flattens the top-level and nested lists of files into one list of entries, which has the same form for
-// every dialect.
+// every file format (Kong and decK).
 
 import { isObject, type Json, type JsonObject, setMember } from '../../../base/json.ts'
 import { misspelt } from '../../../base/text.ts'
@@ -17,7 +17,7 @@ import { type FileLimits, importHint } from './values.ts'
  * Lists of Kong and decK that a file cannot declare here: the model lacks the entity, or only plugins create
  * its rows.
  */
-export const otherKinds: readonly string[] = [
+export const unsupportedKinds: readonly string[] = [
   'oauth2_tokens',
   'oauth2_authorization_codes',
   'sessions',
@@ -34,7 +34,7 @@ export const otherKinds: readonly string[] = [
  * Keys that are not fields: `_comment` and `_ignore` are notes, `#withDefaults` reads `_config`, and `run_on`
  * is Kong 1's.
  */
-const remarks = ['_comment', '_ignore', '_config', 'run_on']
+const nonFieldKeys = ['_comment', '_ignore', '_config', 'run_on']
 
 export class EntryCollector {
   readonly entries: Entry[] = []
@@ -81,11 +81,12 @@ export class EntryCollector {
     const { name } = source.value as JsonObject
     const isNamed = entity.variants?.by === 'name' && typeof name === 'string'
     if (isNamed && entity.variants?.shapeOf(name) instanceof Fault) {
-      const meant = misspelt(name, entity.variants.names ?? [])
+      const suggestion = misspelt(name, entity.variants.names ?? [])
       const member = membersOf(source).get('name') ?? source
       const group = entity.name as 'plugins' | 'vaults'
       // `--skip-unknown` must not skip a misspelt plugin, or a typo could remove a route's authentication.
-      if (meant) this.#report.add(member, `there is no plugin named ${name}`, `did you mean ${meant}?`)
+      if (suggestion)
+        this.#report.add(member, `there is no plugin named ${name}`, `did you mean ${suggestion}?`)
       else this.omissions.push({ group, name, source, parent: parent?.[1] })
       return
     }
@@ -100,22 +101,22 @@ export class EntryCollector {
       const links = linkLists?.get(name as string)
       if (field !== undefined) this.add(name as string, member, header, [field, entry])
       else if (links) this.#addLinks(links, member, entry)
-      else if (otherKinds.includes(name as string) && !Object.hasOwn(entity.fields, name))
+      else if (unsupportedKinds.includes(name as string) && !Object.hasOwn(entity.fields, name))
         this.omissions.push({ group: 'lists', name: name as string, source: member, parent: entry })
-      else if (!remarks.includes(name as string)) setMember(fields, name as string, member.value)
+      else if (!nonFieldKeys.includes(name as string)) setMember(fields, name as string, member.value)
     })
   }
 
   /**
-   * An item only names the other end. decK repeats that entity's fields there, so these are allowed and not
-   * read.
+   * Adds link rows, such as a consumer's `groups`. Each item only identifies the entity at the other end of
+   * the link. decK repeats that entity's fields there, so they are allowed but ignored.
    */
-  #addLinks({ entity, own, other }: LinkList, list: Member, parent: Entry): void {
+  #addLinks({ entity, ownerField, targetField }: LinkList, list: Member, parent: Entry): void {
     const {
       name: kind,
       key,
       fields,
-    } = this.#entities.get(entity.fields[other]?.reference as string) as Entity
+    } = this.#entities.get(entity.fields[targetField]?.reference as string) as Entity
     if (list.value !== null && !Array.isArray(list.value)) {
       this.#report.add(list, `the ${kind} must be a list`, `start each item with "- ${key}:"`)
       return
@@ -126,13 +127,16 @@ export class EntryCollector {
         continue
       }
       for (const [name, member] of membersOf(item))
-        if (!Object.hasOwn(fields, name) && !remarks.includes(name as string))
+        if (!Object.hasOwn(fields, name) && !nonFieldKeys.includes(name as string))
           this.#report.add(
             member,
             `${name} is not allowed here`,
             `this list can only reference ${kind}, by ${key} or id`,
           )
-      this.#addEntry(entity, { ...item, ...mapOf(new Map([[other, item]])) }, parent.header, [own, parent])
+      this.#addEntry(entity, { ...item, ...mapOf(new Map([[targetField, item]])) }, parent.header, [
+        ownerField,
+        parent,
+      ])
     }
   }
 

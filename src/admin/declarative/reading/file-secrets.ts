@@ -1,5 +1,5 @@
-// Keeps the secrets of configuration files out of plans and messages. Any variable may hold a secret,
-// whatever field it fills.
+// Keeps the secrets of configuration files out of plans and messages. Any environment variable may hold a
+// secret, whichever field it is substituted into.
 import { isObject, type Json, stringsIn } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { pieceReplacer, replaceSecrets, secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
@@ -11,18 +11,19 @@ import { type Entry, labelOf } from '../entry.ts'
 import { findMember, membersOf, textOf } from '../yaml/source-locations.ts'
 import type { Placeholders } from './placeholders.ts'
 import { urlParts } from './report.ts'
-import { parsePlain } from './texts.ts'
+import { parsePlain } from './scalar-types.ts'
 
 /**
- * Text that a parser quotes because its own quotes are missing. YAML takes a password that starts with `*`,
- * `!`, `|` or `>` for an alias, a tag or the header of a block.
+ * Matches text that a parser echoes in an error message because the value was not quoted. YAML reads a
+ * password that starts with `*`, `!`, `|` or `>` as an alias, a tag or a block header.
  */
-const unquoted =
+const echoedValuePattern =
   /(?<=^\*(?!\.)|^the tag !|(?:characters|resolve tag): [!|>])\S{7,}|(?<=unfinished string near '["']).+(?='$)/
 
 export class FileSecrets {
   readonly #entries: readonly Entry[]
-  readonly #filledTexts: ReadonlySet<string>
+  readonly #substitutedStrings: ReadonlySet<string>
+  /** The forms in which the values of variables can appear in a message. */
   readonly #spellings: readonly string[]
   readonly #spellingsInNames: readonly string[]
   #entriesByLabel: ReadonlyMap<string | null, readonly Entry[]> | undefined
@@ -30,8 +31,8 @@ export class FileSecrets {
 
   constructor({ filledTexts, usedValues }: Placeholders, entries: readonly Entry[]) {
     this.#entries = entries
-    this.#filledTexts = filledTexts
-    // Messages contain short numbers and booleans for many other reasons.
+    this.#substitutedStrings = filledTexts
+    // Do not mask short numbers and booleans, which appear in messages for many other reasons.
     const values = [...usedValues].filter(
       (value) => value.length >= secretCharsMin || typeof parsePlain(value) === 'string',
     )
@@ -43,10 +44,10 @@ export class FileSecrets {
 
   /**
    * Returns true if a variable may have filled a field, even with an empty value.
-   * @param path  with dots between records
+   * @param path  the dot-separated path of the field
    */
   isFilled(entry: Entry | undefined, path: string, value: Json): boolean {
-    if (!entry || this.#filledTexts.size === 0) return false
+    if (!entry || this.#substitutedStrings.size === 0) return false
     const url = urlParts.includes(path) ? membersOf(entry.source).get('url') : undefined
     return (url ?? findMember(entry.source, path.split('.')))?.isFilled === true || this.#hasVariable(value)
   }
@@ -59,7 +60,7 @@ export class FileSecrets {
         ([name, member]) => (isObject(value) && this.#hasVariable(name)) || this.#hasVariable(member as Json),
       )
     const text = String(value)
-    return this.#filledTexts.has(text) || this.maskText(text) !== text
+    return this.#substitutedStrings.has(text) || this.maskText(text) !== text
   }
 
   maskText(text: string): string {
@@ -71,21 +72,22 @@ export class FileSecrets {
     return replaceSecrets(label, this.#spellingsInNames, mask)
   }
 
-  /** A message can also quote a secret that is written in the file. */
-  maskFault(fault: ReportedError): ReportedError {
-    const { message, hint, entity, field } = fault
+  /** Masks the values of variables in an error, and also secrets that are written directly in the file. */
+  maskError(error: ReportedError): ReportedError {
+    const { message, hint, entity, field } = error
     this.#entriesByLabel ??= Map.groupBy(this.#entries, labelOf)
     const written = spellingsOf(this.#entriesByLabel.get(entity)?.flatMap(secretsOf) ?? [])
     this.#maskPieces ??= pieceReplacer(this.#spellings, mask)
     const maskPieces = this.#maskPieces
     const maskAny = (text: string) => {
       const masked = maskPieces(this.maskText(replaceSecrets(text, written, mask)))
-      // Other messages keep pieces of the written secrets, such as the name of a function in Lua code.
+      // Only truncated messages are searched for fragments of the written secrets. Other messages keep them,
+      // e.g. the name of a function in Lua code.
       return masked.endsWith('…') ? pieceReplacer(written, mask)(masked) : masked
     }
     return {
-      ...fault,
-      message: maskAny(message.replace(unquoted, mask)),
+      ...error,
+      message: maskAny(message.replace(echoedValuePattern, mask)),
       hint: hint && maskAny(hint),
       entity: entity && this.maskLabel(entity),
       field: field && this.maskText(field),
@@ -98,7 +100,10 @@ function filledNameOf({ entity, source }: Entry): string[] {
   return name?.isFilled && !entity.secrets?.includes(entity.key ?? '') ? [textOf(name) ?? ''] : []
 }
 
-/** Returns the texts that the history would mask, and their values if they are `name:value`. */
+/**
+ * Returns the strings of an entry that the history would mask. For `name:value` pairs, also returns the value
+ * alone.
+ */
 const secretsOf = memoize(({ entity, fields }: Entry): string[] => {
   const shown = new Set(stringsIn(maskRow(entity, fields)))
   return stringsIn(fields)

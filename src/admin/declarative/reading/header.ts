@@ -8,7 +8,7 @@ import { fillRow } from '../../../model/row.ts'
 import type { Field, Fields } from '../../../model/schema.ts'
 import { type Member, type Members, membersOf } from '../yaml/source-locations.ts'
 import type { Report } from './report.ts'
-import { keepTexts } from './texts.ts'
+import { coerceScalars } from './scalar-types.ts'
 
 export interface Header {
   readonly version: string
@@ -22,12 +22,13 @@ export interface Header {
 
 const map: Field = { type: 'map' }
 
-const exportedByReader = 'this file was exported with a read-only token, so its secrets are masked as ******'
+const maskedExportMessage =
+  'this file was exported with a read-only token, so its secrets are masked as ******'
 
 export const headerFields: Fields = {
   _format_version: text({ ...required, one_of: ['1.1', '2.1', '3.0'] }),
   _transform: flag(true),
-  _secrets_masked: { type: 'boolean', eq: null, fault: new Fault('plugin', exportedByReader) },
+  _secrets_masked: { type: 'boolean', eq: null, fault: new Fault('plugin', maskedExportMessage) },
   _comment: text(),
   _ignore: { type: 'array' },
   _info: record({
@@ -54,9 +55,9 @@ export const headerFields: Fields = {
 export function readHeader(root: Member, kinds: readonly string[], report: Report): Header {
   const own = root.value as JsonObject
   const given = Object.fromEntries(Object.entries(own).filter(([name]) => !kinds.includes(name)))
-  const row = fillRow(headerFields, keepTexts(headerFields, given, root), () => null)
-  const faults = checkRecord({ fields: headerFields }, row, { isUpdate: false })
-  if (faults) report.addFaults(faults, headerFields, root, undefined, kinds)
+  const row = fillRow(headerFields, coerceScalars(headerFields, given, root), () => null)
+  const errors = checkRecord({ fields: headerFields }, row, { isUpdate: false })
+  if (errors) report.addValidationErrors(errors, headerFields, root, undefined, kinds)
   const { select_tags: tags } = row._info as JsonObject
   return {
     version: String(row._format_version),
@@ -67,7 +68,10 @@ export function readHeader(root: Member, kinds: readonly string[], report: Repor
   }
 }
 
-/** Returns the members of a YAML map in the header, such as `_plugin_configs`. Other values have none. */
+/**
+ * Returns the members of a YAML map in the header, such as `_plugin_configs`. Returns no members if the value
+ * is not a map.
+ */
 function mapIn(container: Member | undefined, name: string): Members {
   const member = membersOf(container).get(name)
   return membersOf(isObject(member?.value) ? member : undefined)

@@ -1,4 +1,4 @@
-// Finds and reads configuration files: named files, the files in a folder, or standard input.
+// Finds and reads configuration files: named files, the files in a directory, or standard input.
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { buffer } from 'node:stream/consumers'
@@ -9,7 +9,7 @@ import { FileInvalid, FileMissing } from '../errors.ts'
 import { variablesIn } from './placeholders.ts'
 
 export interface NamedFile {
-  /** The path as the user gave it. For a file in a folder, it begins with the folder as given. */
+  /** The path as the user gave it. For a file in a directory, it begins with the directory as given. */
   readonly name: string
   readonly bytes: Uint8Array
 }
@@ -30,19 +30,19 @@ export async function readFiles(names: readonly string[], dir: string): Promise<
   )
 }
 
-/** Returns the file that the setting `apply_text` stands for, if it is set. */
+/** Wraps the `apply_text` setting as a file, if it is set. */
 export function inlineFiles(text: string | undefined): readonly NamedFile[] {
   return text === undefined ? [] : [{ name: 'apply_text', bytes: Buffer.from(text) }]
 }
 
-/** Names the files in a message: `kong.yml` or `3 files`. */
-export function nameAll(files: readonly NamedFile[]): string {
+/** Describes the files for a message: `kong.yml` or `3 files`. */
+export function describeFiles(files: readonly NamedFile[]): string {
   return files.length === 1 ? (files[0] as NamedFile).name : `${files.length} files`
 }
 
 /**
- * Returns the texts of the files and the environment variables that they use. Other variables are not sent to
- * the gateway.
+ * Returns the contents of the files and the environment variables that they use. Other variables are not sent
+ * to the gateway.
  * @param env  whether `$X` also counts as a variable
  * @throws {FileInvalid} if a file is neither UTF-8 nor UTF-16
  */
@@ -66,7 +66,8 @@ function textOf(name: string, bytes: Uint8Array): string {
 }
 
 /**
- * Expands a folder to the YAML and JSON files below it, sorted by name. Hidden files and folders are skipped.
+ * Expands a directory to the YAML and JSON files below it, sorted by name. Hidden files and directories are
+ * skipped.
  */
 async function findFiles(name: string, dir: string): Promise<string[]> {
   if (name === '-') return [name]
@@ -75,16 +76,19 @@ async function findFiles(name: string, dir: string): Promise<string[]> {
     if (!(await stat(path)).isDirectory()) return [name]
   } catch (error) {
     if (codeOf(error) !== 'ENOENT') throw error
-    const beside = await readdir(dirname(path)).catch(() => [])
-    const meant = nearest(basename(path), beside.filter(isDescription))
-    throw new FileMissing(`${name} does not exist`, meant && `did you mean ${join(dirname(name), meant)}?`)
+    const siblings = await readdir(dirname(path)).catch(() => [])
+    const suggestion = nearest(basename(path), siblings.filter(isConfigFile))
+    throw new FileMissing(
+      `${name} does not exist`,
+      suggestion && `did you mean ${join(dirname(name), suggestion)}?`,
+    )
   }
   const inside = (await readdir(path, { recursive: true })).sort()
-  const wanted = inside.filter(isDescription)
+  const wanted = inside.filter(isConfigFile)
   if (wanted.length === 0) throw new FileMissing(`${name} contains no .yml, .yaml or .json files`)
   return wanted.map((file) => join(name, file))
 }
 
-function isDescription(file: string): boolean {
+function isConfigFile(file: string): boolean {
   return /\.(ya?ml|json)$/i.test(file) && !/(^|[\\/])\./.test(file)
 }

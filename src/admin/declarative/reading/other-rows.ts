@@ -6,20 +6,20 @@ import type { StoreTransaction } from '../../../datastore/rows/store.ts'
 import type { Table, TableField } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
 import { RowsLeftOut } from '../errors.ts'
-import { type Member, membersOf, placeOf } from '../yaml/source-locations.ts'
+import { locationOf, type Member, membersOf } from '../yaml/source-locations.ts'
 import type { Report } from './report.ts'
 
 /** Rows by table name. A table without rows is absent. */
 export type OtherRows = ReadonlyMap<string, readonly Row[]>
 
-const rowsAtOnce = 2000
+const batchSize = 2000
 
 export function lineOf(row: Row): string {
   // Dollar signs are escaped, so that no value is mistaken for a placeholder when the file is read.
   return JSON.stringify(row).replaceAll('$', '\\u0024')
 }
 
-/** For example `2 of apis, 40 of gateway_sessions`. */
+/** Formats the row counts, e.g. `2 of apis, 40 of gateway_sessions`. */
 export function countOtherRows(rows: ReadonlyMap<string, { readonly length: number }>): string {
   return [...rows].map(([table, { length }]) => `${length} of ${table}`).join(', ')
 }
@@ -33,9 +33,9 @@ export function readOtherRows(roots: readonly Member[], report: Report): OtherRo
     const lists = [...membersOf(section)].map(
       ([table, list]) => [String(table), readList(list, report)] as const,
     )
-    const own = new Map(lists.filter(([, rows]) => rows.length > 0))
-    if (own.size > 0) report.addFault(new RowsLeftOut(countOtherRows(own), placeOf(section)))
-    for (const [table, rows] of own) all.set(table, [...(all.get(table) ?? []), ...rows])
+    const fileRows = new Map(lists.filter(([, rows]) => rows.length > 0))
+    if (fileRows.size > 0) report.addIssue(new RowsLeftOut(countOtherRows(fileRows), locationOf(section)))
+    for (const [table, rows] of fileRows) all.set(table, [...(all.get(table) ?? []), ...rows])
   }
   return all
 }
@@ -74,8 +74,8 @@ export async function insertOtherRows(
   for (const table of tables.filter(({ name }) => rows.has(name))) {
     const stored = await readIds(transaction, table)
     const missing = rows.get(table.name)?.filter(({ id }) => !stored.has(id)) ?? []
-    for (let from = 0; from < missing.length; from += rowsAtOnce) {
-      const batch = missing.slice(from, from + rowsAtOnce)
+    for (let from = 0; from < missing.length; from += batchSize) {
+      const batch = missing.slice(from, from + batchSize)
       await transaction.insertMany(withColumnsOf(table, batch), batch)
     }
     inserted += missing.length
@@ -86,9 +86,9 @@ export async function insertOtherRows(
 async function readIds(transaction: StoreTransaction, table: Table): Promise<ReadonlySet<unknown>> {
   const ids = new Set<unknown>()
   for (let after: string | null | undefined = null; after !== undefined; ) {
-    const rows = await transaction.listById(table, { after, size: rowsAtOnce })
+    const rows = await transaction.listById(table, { after, size: batchSize })
     for (const { id } of rows) ids.add(id)
-    after = rows[rowsAtOnce - 1]?.id as string | undefined
+    after = rows[batchSize - 1]?.id as string | undefined
   }
   return ids
 }

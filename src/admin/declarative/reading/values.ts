@@ -1,21 +1,21 @@
-// Reads a YAML or JSON file into values with their places. The YAML library's own conversion is not used: it
-// loses the places, and refuses harmless files that use a key or an anchor many times.
+// Reads a YAML or JSON file into values with their source locations. The YAML library's own conversion is not
+// used: it loses the locations, and rejects harmless files that use a key or an anchor many times.
 
 import { isObject } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
 import { FileInvalid, NotFilled, ValueDoubtful } from '../errors.ts'
-import { parseLibraryYaml, quoteStars } from '../yaml/library-yaml.ts'
+import { parseLibraryYaml, quoteAsteriskHint } from '../yaml/library-yaml.ts'
 import { LineIndex } from '../yaml/line-index.ts'
 import { parsePlainYaml } from '../yaml/plain-yaml.ts'
 import {
   type Content,
   isSame,
   listOf,
+  locationOf,
   type Member,
   mapOf,
   membersOf,
   merge,
-  placeOf,
   type TextFile,
 } from '../yaml/source-locations.ts'
 import {
@@ -28,7 +28,7 @@ import {
 } from '../yaml/syntax.ts'
 import type { Placeholders } from './placeholders.ts'
 import type { Report } from './report.ts'
-import { parsePlain } from './texts.ts'
+import { parsePlain } from './scalar-types.ts'
 
 export interface InputFile {
   /** The name that messages use for the file. */
@@ -67,7 +67,7 @@ export const importLimits: FileLimits = {
 const charactersMax = 256 * 2 ** 20
 
 /**
- * @param report  receives the faults after which reading can continue
+ * @param report  receives the errors after which reading can continue
  * @throws {FileInvalid} if the file cannot be decoded or parsed, or exceeds a limit
  */
 export function readValues(
@@ -97,7 +97,7 @@ export function readValues(
 
 /** Returns the root of each document that is not empty. */
 function parse(text: string, file: TextFile, { entitiesMax }: FileLimits): SyntaxNode[] {
-  // This estimate refuses a huge file before the costly parse. Not every map in a list is an entity, hence
+  // This estimate rejects a huge file before the costly parse. Not every map in a list is an entity, hence
   // the factor.
   const maps = text.match(/^ *- [^:\n]+:(?: |$)|[[,]\s*\{/gm) ?? []
   if (maps.length > 3 * entitiesMax)
@@ -134,13 +134,13 @@ class ValueReader {
     this.#report = report
   }
 
-  /** @param offset  where faults are reported; for a value in a map, the offset of its key */
+  /** @param offset  where errors are reported; for a value in a map, the offset of its key */
   read(node: SyntaxNode, offset = node.offset): Member {
     const file = this.#file
     if (node.kind === 'alias') {
       const anchor = this.#anchors.get(node.name)
       const text = `*${node.name}`
-      if (!anchor) this.#refuse(offset, `${text} does not refer to an earlier anchor`, quoteStars)
+      if (!anchor) this.#reportError(offset, `${text} does not refer to an earlier anchor`, quoteAsteriskHint)
       this.#count(anchor?.values ?? 1, anchor?.characters ?? 0, offset)
       return { value: text, ...anchor?.member, file, offset }
     }
@@ -173,7 +173,7 @@ class ValueReader {
       const { offset } = key
       const member = this.read(value, offset)
       if (key.kind !== 'scalar')
-        this.#refuse(offset, 'a key must be a string', 'quote values that start with {')
+        this.#reportError(offset, 'a key must be a string', 'quote values that start with {')
       else if (key.text === '<<' && key.isPlain) merged.push(...this.#mapsToMerge(member))
       else this.#addMember(members, this.#fill(key), member)
     }
@@ -189,15 +189,15 @@ class ValueReader {
     return maps
   }
 
-  /** Refuses a repeated key, because one value would be lost. If both values are the same, it only warns. */
+  /** Rejects a repeated key, because one value would be lost. If both values are the same, it only warns. */
   #addMember(members: Map<string, Member>, name: string, member: Member): void {
     const earlier = members.get(name)
     members.set(name, member)
     this.#count(0, name.length, member.offset)
     if (!earlier) return
-    const message = `${name} is already defined in line ${placeOf(earlier).line}`
+    const message = `${name} is already defined in line ${locationOf(earlier).line}`
     if (isSame(earlier, member)) this.#warn(member.offset, `${message}, with the same value`)
-    else this.#refuse(member.offset, message, 'merge the two')
+    else this.#reportError(member.offset, message, 'merge the two')
   }
 
   #readScalar(node: ScalarNode, offset: number): Member {
@@ -206,16 +206,16 @@ class ValueReader {
     const text = this.#fill(node)
     const value = isPlain ? parsePlain(text) : text
     if (tag !== '!!str' && /^\$(?:[A-Z_]\w*|\{[A-Z_]\w*\})$/.test(node.text))
-      this.#report.addFault(new NotFilled(text, placeOf({ file, offset: node.offset })))
+      this.#report.addIssue(new NotFilled(text, locationOf({ file, offset: node.offset })))
     const written = typeof value === 'string' ? undefined : text
     return { value, file, offset, written, isFilled: text !== node.text, isPlain, tag }
   }
 
   #fill({ text: marked, offset }: ScalarNode): string {
-    const text = this.#placeholders.fill(marked, (...reason) => this.#refuse(offset, ...reason))
+    const text = this.#placeholders.fill(marked, (...reason) => this.#reportError(offset, ...reason))
     // Postgres cannot store NUL or a lone surrogate.
     if (text.includes('\0') || !text.isWellFormed())
-      this.#refuse(
+      this.#reportError(
         offset,
         'the string contains a character that cannot be stored: NUL or an unpaired surrogate',
       )
@@ -224,24 +224,24 @@ class ValueReader {
 
   #count(values: number, characters: number, offset: number): void {
     const { bytesMax, valuesMax } = this.#limits
-    const wasSmall = this.#characters <= bytesMax
+    const wasWithinLimit = this.#characters <= bytesMax
     this.#values += values
     this.#characters += characters
     if (this.#values > valuesMax) this.#fail(offset, `more than ${valuesMax} values, including aliases`)
     if (this.#characters > charactersMax) this.#fail(offset, 'more than 256 MB of text, including aliases')
-    if (wasSmall && this.#characters > bytesMax)
+    if (wasWithinLimit && this.#characters > bytesMax)
       this.#warn(offset, 'more than 16 MB of text, including aliases, which every node must keep in memory')
   }
 
   #fail(offset: number, message: string): never {
-    throw new FileInvalid(message, placeOf({ file: this.#file, offset }))
+    throw new FileInvalid(message, locationOf({ file: this.#file, offset }))
   }
 
   #warn(offset: number, message: string): void {
-    this.#report.addFault(new ValueDoubtful(message, placeOf({ file: this.#file, offset })))
+    this.#report.addIssue(new ValueDoubtful(message, locationOf({ file: this.#file, offset })))
   }
 
-  #refuse(offset: number, message: string, hint?: string): void {
+  #reportError(offset: number, message: string, hint?: string): void {
     this.#report.add({ file: this.#file, offset }, message, hint)
   }
 }

@@ -2,23 +2,23 @@
 import type { CST, Scalar } from 'yaml'
 import { loadYaml } from '../../../base/packages.ts'
 import { FileInvalid } from '../errors.ts'
-import { placeOf, type TextFile } from './source-locations.ts'
+import { locationOf, type TextFile } from './source-locations.ts'
 import { type Pair, type SyntaxNode, scalarAt, typeTags } from './syntax.ts'
 
 /**
  * No entity is nested this deeply. At a few thousand levels, the library computes for seconds and then fails.
  */
-const levelsMax = 100
+const maxDepth = 100
 
-export const quoteStars = 'quote strings that start with *'
+export const quoteAsteriskHint = 'quote strings that start with *'
 
 /**
- * Hints for common mistakes that the library's message does not explain. Patterns see that message, then the
- * file's text.
+ * Hints for common mistakes that the library's message does not explain. Each pattern is tested against that
+ * message followed by the file's text.
  */
-const causes: readonly (readonly [RegExp, string])[] = [
+const syntaxHints: readonly (readonly [RegExp, string])[] = [
   [/^Tabs are/, 'indent with spaces, not tabs'],
-  [/^Alias /, quoteStars],
+  [/^Alias /, quoteAsteriskHint],
   [/^Invalid escape/, 'put the string in single quotes, which need no escaping'],
   [/^```/m, 'remove the lines that start with ```'],
   [/^\s*\/\//m, 'comments start with #'],
@@ -33,7 +33,7 @@ const causes: readonly (readonly [RegExp, string])[] = [
 ]
 
 /** This error is ignored: Kong's parser accepts `"text"# note`, and the library still parses it correctly. */
-const harmless = /^Comments must be separated/
+const ignoredErrorPattern = /^Comments must be separated/
 
 /**
  * Returns the root of each document that is not empty.
@@ -42,15 +42,17 @@ const harmless = /^Comments must be separated/
 export function parseLibraryYaml(text: string, file: TextFile): SyntaxNode[] {
   const { Composer, isScalar, Parser } = loadYaml()
   const fail = (offset: number, message: string, hint?: string): never => {
-    throw new FileInvalid(message, placeOf({ file, offset }), hint)
+    throw new FileInvalid(message, locationOf({ file, offset }), hint)
   }
   const tokens = [...new Parser().parse(text)]
-  if (tokens.some(isTooDeep)) fail(0, `maps and lists are nested more than ${levelsMax} levels deep`)
+  if (tokens.some(isTooDeep)) fail(0, `maps and lists are nested more than ${maxDepth} levels deep`)
   const options = { schema: 'failsafe', uniqueKeys: false, merge: false } as const
   const documents = [...new Composer(options).compose(tokens)]
-  const error = documents.flatMap(({ errors }) => errors).find(({ message }) => !harmless.test(message))
+  const error = documents
+    .flatMap(({ errors }) => errors)
+    .find(({ message }) => !ignoredErrorPattern.test(message))
   if (error) {
-    const [, hint] = causes.find(([pattern]) => pattern.test(`${error.message}\n${text}`)) ?? []
+    const [, hint] = syntaxHints.find(([pattern]) => pattern.test(`${error.message}\n${text}`)) ?? []
     fail(error.pos[0], `invalid YAML: ${error.message}`, hint)
   }
   return documents
@@ -64,7 +66,7 @@ export function parseLibraryYaml(text: string, file: TextFile): SyntaxNode[] {
 function isTooDeep(token: CST.Token): boolean {
   let level = [token]
   for (let depth = 0; level.length > 0; depth++) {
-    if (depth > levelsMax) return true
+    if (depth > maxDepth) return true
     level = level.flatMap(innerTokens)
   }
   return false

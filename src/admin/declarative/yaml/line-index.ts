@@ -2,7 +2,7 @@
 
 export class LineIndex {
   readonly #text: string
-  /** The offsets at which lines begin, in ascending order. Only a file with a fault needs them. */
+  /** The offsets at which lines begin, in ascending order. Only a file with an error needs them. */
   #starts: readonly number[] | undefined
 
   constructor(text: string) {

@@ -6,7 +6,7 @@ import { type Pair, type ScalarNode, type SyntaxNode, scalarAt } from './syntax.
 /** Thrown at any syntax that is left to the library, such as tags, anchors, multi-line scalars and errors. */
 class OtherSyntax extends Error {}
 
-const levelsMax = 50
+const maxDepth = 50
 
 /** Matches trailing spaces and a comment, up to the start of the next line. */
 const lineEnd = / *(?: #[^\n]*)?(?:\n|$)/y
@@ -42,19 +42,19 @@ export function parsePlainYaml(text: string): SyntaxNode | undefined {
 
 class PlainParser {
   readonly #text: string
-  #at = 0
+  #offset = 0
   /**
    * The indentation of the current line, or the column after its last `- `. It is -1 at the end of the text.
    */
   #column = 0
-  #levels = 0
+  #depth = 0
 
   constructor(text: string) {
     this.#text = text
   }
 
   parse(): SyntaxNode {
-    if (this.#text.startsWith('---\n')) this.#at = 4
+    if (this.#text.startsWith('---\n')) this.#offset = 4
     this.#beginLine()
     const isFlow = this.#isNext('{') || this.#isNext('[')
     const root = isFlow ? this.#flow(/[ \n]*/y) : this.#block()
@@ -64,21 +64,21 @@ class PlainParser {
   }
 
   #block(): SyntaxNode {
-    if (++this.#levels > levelsMax) throw new OtherSyntax()
+    if (++this.#depth > maxDepth) throw new OtherSyntax()
     const column = this.#column
     const node = this.#isItem() ? this.#list(column) : (this.#map(column) ?? this.#inline())
-    this.#levels--
+    this.#depth--
     return node
   }
 
   #list(column: number): SyntaxNode {
-    const offset = this.#at
+    const offset = this.#offset
     const items: SyntaxNode[] = []
     while (this.#column === column && this.#isItem()) {
-      this.#at++
-      const blanks = this.#blanks()
-      if (this.#text[this.#at] === '\n') throw new OtherSyntax()
-      this.#column += 1 + blanks
+      this.#offset++
+      const spaces = this.#skipSpaces()
+      if (this.#text[this.#offset] === '\n') throw new OtherSyntax()
+      this.#column += 1 + spaces
       items.push(this.#block())
       if (this.#column > column) throw new OtherSyntax()
     }
@@ -86,15 +86,15 @@ class PlainParser {
   }
 
   #map(column: number): SyntaxNode | undefined {
-    const offset = this.#at
+    const offset = this.#offset
     const pairs: Pair[] = []
     while (this.#column === column) {
-      const start = this.#at
+      const start = this.#offset
       const key = this.#isItem() ? undefined : this.#scalar(plain)
       if (!key || !this.#skip(keyEnd)) {
         // No key begins here. On the first line, the block may be a single value; on a later line, it is an
         // error.
-        this.#at = start
+        this.#offset = start
         if (pairs.length === 0) return undefined
         throw new OtherSyntax()
       }
@@ -105,8 +105,8 @@ class PlainParser {
   }
 
   #valueIn(column: number): SyntaxNode {
-    this.#blanks()
-    const start = this.#at
+    this.#skipSpaces()
+    const start = this.#offset
     const header = this.#take(literalStart)
     if (header !== undefined) return scalarAt(start, this.#literal(column, header.includes('-')), false)
     if (!this.#skip(lineEnd)) return this.#inline()
@@ -117,11 +117,11 @@ class PlainParser {
 
   /** Reads a literal block (`|`): the lines that are indented by more than `column`. */
   #literal(column: number, isStripped: boolean): string {
-    const start = this.#at
-    const indent = ' '.repeat(this.#blanks())
+    const start = this.#offset
+    const indent = ' '.repeat(this.#skipSpaces())
     if (indent.length <= column) throw new OtherSyntax()
     const lines: string[] = []
-    this.#at = start
+    this.#offset = start
     for (let line = this.#lineIn(indent); line !== undefined; line = this.#lineIn(indent)) lines.push(line)
     while (lines.at(-1) === '\n') lines.pop()
     this.#beginLine()
@@ -135,8 +135,8 @@ class PlainParser {
    * indented.
    */
   #lineIn(indent: string): string | undefined {
-    if (!this.#text.startsWith(indent, this.#at)) return this.#skip(blankLine) ? '\n' : undefined
-    this.#at += indent.length
+    if (!this.#text.startsWith(indent, this.#offset)) return this.#skip(blankLine) ? '\n' : undefined
+    this.#offset += indent.length
     return this.#take(restOfLine)
   }
 
@@ -148,41 +148,41 @@ class PlainParser {
     return node
   }
 
-  /** Reads a value in flow style. `blanks` matches the whitespace that may separate its tokens. */
-  #flow(blanks: RegExp): SyntaxNode {
-    const start = this.#at
+  /** Reads a value in flow style. `spaces` matches the whitespace that may separate its tokens. */
+  #flow(spaces: RegExp): SyntaxNode {
+    const start = this.#offset
     const isMap = this.#isNext('{')
     if (!isMap && !this.#isNext('[')) {
       const scalar = this.#scalar(plainInFlow)
       if (!scalar) throw new OtherSyntax()
       return scalar
     }
-    if (++this.#levels > levelsMax) throw new OtherSyntax()
+    if (++this.#depth > maxDepth) throw new OtherSyntax()
     const items: (SyntaxNode | Pair)[] = []
     const end = isMap ? '}' : ']'
-    this.#at++
-    this.#skip(blanks)
+    this.#offset++
+    this.#skip(spaces)
     while (!this.#isNext(end)) {
-      if (items.length > 0) this.#expect(',', blanks)
-      items.push(isMap ? this.#pair(blanks) : this.#flow(blanks))
-      this.#skip(blanks)
+      if (items.length > 0) this.#expect(',', spaces)
+      items.push(isMap ? this.#pair(spaces) : this.#flow(spaces))
+      this.#skip(spaces)
     }
-    this.#at++
-    this.#levels--
+    this.#offset++
+    this.#depth--
     return isMap
       ? { kind: 'map', offset: start, pairs: items as Pair[] }
       : { kind: 'list', offset: start, items: items as SyntaxNode[] }
   }
 
-  #pair(blanks: RegExp): Pair {
+  #pair(spaces: RegExp): Pair {
     const key = this.#scalar(plainInFlow)
-    this.#expect(':', blanks)
-    if (!key || (key.isPlain && this.#text[this.#at - 1] !== ' ')) throw new OtherSyntax()
-    return { key, value: this.#flow(blanks) }
+    this.#expect(':', spaces)
+    if (!key || (key.isPlain && this.#text[this.#offset - 1] !== ' ')) throw new OtherSyntax()
+    return { key, value: this.#flow(spaces) }
   }
 
   #scalar(unquoted: RegExp): ScalarNode | undefined {
-    const start = this.#at
+    const start = this.#offset
     if (this.#isNext('"')) {
       const text = this.#take(escaped)
       return text === undefined ? undefined : scalarAt(start, JSON.parse(text), false)
@@ -198,17 +198,17 @@ class PlainParser {
   }
 
   #isItem(): boolean {
-    return this.#isNext('-') && /[ \n]/.test(this.#text[this.#at + 1] ?? '\n')
+    return this.#isNext('-') && /[ \n]/.test(this.#text[this.#offset + 1] ?? '\n')
   }
 
   #isNext(character: string): boolean {
-    return this.#text[this.#at] === character
+    return this.#text[this.#offset] === character
   }
 
-  #expect(character: string, blanks: RegExp): void {
+  #expect(character: string, spaces: RegExp): void {
     if (!this.#isNext(character)) throw new OtherSyntax()
-    this.#at++
-    this.#skip(blanks)
+    this.#offset++
+    this.#skip(spaces)
   }
 
   #endLine(): void {
@@ -218,27 +218,27 @@ class PlainParser {
 
   #beginLine(): void {
     this.#skip(emptyLines)
-    this.#column = this.#blanks()
-    if (this.#at === this.#text.length) this.#column = -1
+    this.#column = this.#skipSpaces()
+    if (this.#offset === this.#text.length) this.#column = -1
     else if (this.#column === 0 && this.#skip(documentMark)) throw new OtherSyntax()
   }
 
   /** Skips spaces, and returns their number. */
-  #blanks(): number {
-    const start = this.#at
-    while (this.#isNext(' ')) this.#at++
-    return this.#at - start
+  #skipSpaces(): number {
+    const start = this.#offset
+    while (this.#isNext(' ')) this.#offset++
+    return this.#offset - start
   }
 
   #take(pattern: RegExp): string | undefined {
-    const start = this.#at
-    return this.#skip(pattern) ? this.#text.slice(start, this.#at) : undefined
+    const start = this.#offset
+    return this.#skip(pattern) ? this.#text.slice(start, this.#offset) : undefined
   }
 
   #skip(pattern: RegExp): boolean {
-    pattern.lastIndex = this.#at
+    pattern.lastIndex = this.#offset
     const isFound = pattern.test(this.#text)
-    if (isFound) this.#at = pattern.lastIndex
+    if (isFound) this.#offset = pattern.lastIndex
     return isFound
   }
 }

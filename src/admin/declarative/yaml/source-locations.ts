@@ -1,5 +1,5 @@
-// Records where each member of a map or list was written, so errors can name a line after the syntax tree is
-// freed.
+// Records where each member of a map or list was written, so errors can report a line after the syntax tree
+// is freed.
 import { isObject, type Json, setMember } from '../../../base/json.ts'
 import type { LineIndex } from './line-index.ts'
 
@@ -14,13 +14,13 @@ export interface SourceLocation {
   readonly column: number
 }
 
-/** A plain JSON value. A map or a list also has its members, with their places. */
+/** A plain JSON value. A map or a list also has its members, with their source locations. */
 export interface Content {
   readonly value: Json
   readonly members?: Members
 }
 
-/** A value with its place in a file. */
+/** A value with its location in a file. */
 export interface Member extends Content {
   readonly file: TextFile
   readonly offset: number
@@ -98,6 +98,6 @@ export function isSame(one: Member, other: Member | undefined): boolean {
   return own.size === others.size && [...own].every(([name, member]) => isSame(member, others.get(name)))
 }
 
-export function placeOf({ file, offset }: Pick<Member, 'file' | 'offset'>): SourceLocation {
+export function locationOf({ file, offset }: Pick<Member, 'file' | 'offset'>): SourceLocation {
   return { file: file.name, ...file.lines.find(offset) }
 }

@@ -1,14 +1,14 @@
 // The syntax tree of a YAML document. The library's node classes are not used, because creating them takes as
 // long as the whole parse in plain-yaml.ts.
 
-interface Placed {
+interface BaseNode {
   readonly offset: number
   readonly anchor?: string | undefined
   /** For example `!!str` or `!ENV`. */
   readonly tag?: string | undefined
 }
 
-export interface ScalarNode extends Placed {
+export interface ScalarNode extends BaseNode {
   readonly kind: 'scalar'
   readonly text: string
   /**
@@ -18,17 +18,17 @@ export interface ScalarNode extends Placed {
   readonly isPlain: boolean
 }
 
-export interface ListNode extends Placed {
+export interface ListNode extends BaseNode {
   readonly kind: 'list'
   readonly items: readonly SyntaxNode[]
 }
 
-export interface MapNode extends Placed {
+export interface MapNode extends BaseNode {
   readonly kind: 'map'
   readonly pairs: readonly Pair[]
 }
 
-export interface AliasNode extends Placed {
+export interface AliasNode extends BaseNode {
   readonly kind: 'alias'
   readonly name: string
 }

@@ -1,5 +1,5 @@
-// The whole configuration at once: /config in Kong's form, /config/plan and /config/apply for files of any
-// dialect.
+// Routes for the entire configuration: /config as in Kong, and /config/plan and /config/apply for Kong or
+// decK files.
 
 import type { RouterContext } from '@koa/router'
 import { z } from 'zod'
@@ -13,19 +13,19 @@ import {
   reportedError,
 } from '../../../reports/configuration-change.ts'
 import { anyObject, listOf, text } from '../../../reports/member-types.ts'
-import type { CopiedFile, ExportedFile, ExportRequest } from '../../declarative/configuration.ts'
+import type { ExportedFile, ExportedLocalCopy, ExportRequest } from '../../declarative/configuration.ts'
 import {
-  type Ask,
   type ConfigurationResult,
-  charactersOf,
   createRunner,
+  maxExpandedSize,
+  type ServiceCall,
   type ServiceOptions,
 } from '../../declarative/configuration-service.ts'
-import { describeFault } from '../../declarative/errors.ts'
+import { describeFileIssue } from '../../declarative/errors.ts'
 import { type AdminOperation, jsonResponse, queryParameter } from '../../server/admin-operation.ts'
 import { AuditLog } from '../../server/audit-log.ts'
 import { readBody } from '../../server/body.ts'
-import { type CopyReadOptions, copyHeader, orFromCopy } from '../../server/copy-reads.ts'
+import { type CopyReadOptions, copyHeader, withCopyFallback } from '../../server/copy-reads.ts'
 import { badRequest } from '../../server/errors.ts'
 import type { EventStreams } from '../../server/event-streams.ts'
 import { send } from '../../server/reply.ts'
@@ -35,32 +35,38 @@ import {
   deliverResult,
   parseRequest,
   type ResultOptions,
-  refusalResponse,
+  rejectionResponse,
   sendResult,
   statusOf,
 } from '../configuration-results.ts'
 import { sendExport } from '../export-response.ts'
 import { readFilesInput } from '../input.ts'
 import { queryOf } from '../listing.ts'
-import { ReaderPlans } from '../reader-plans.ts'
+import { ReadOnlyPlans } from '../read-only-plans.ts'
 import { momentParameter, parseMoment } from './history.ts'
 
-const described = jsonResponse('The changes', configurationReport)
-const refused = refusalResponse('The files contain errors, which are listed in `errors`', configurationReport)
-const outdated = refusalResponse('The plan is out of date', configurationReport)
-const exported = z.object({
+const changesResponse = jsonResponse('The changes', configurationReport)
+const invalidFilesResponse = rejectionResponse(
+  'The files contain errors, which are listed in `errors`',
+  configurationReport,
+)
+const stalePlanResponse = rejectionResponse('The plan is out of date', configurationReport)
+const exportSchema = z.object({
   config: text,
   warnings: listOf(reportedError)
     .exactOptional()
     .describe('with `tags`: child entities that do not have the tags'),
 })
-const converted = z.object({ config: text, notes: listOf(reportedError) })
-const loaded = configurationReport.omit({ routes: true, shadow: true }).catchall(anyObject)
+const conversionSchema = z.object({ config: text, notes: listOf(reportedError) })
+const loadReportSchema = configurationReport.omit({ routes: true, shadow: true }).catchall(anyObject)
 
 /** A file has up to 16 MB, and escapes in JSON can double that. */
 const bodyBytesMax = 40 * 2 ** 20
 
-/** Begins a shadow run of a plan, and responds with both when it has ended. */
+/**
+ * Starts a shadow run, which tests a plan against live requests, and responds with the plan and the run's
+ * results when it ends.
+ */
 export type SendShadowed = (
   ctx: RouterContext,
   streams: EventStreams,
@@ -71,7 +77,7 @@ export type SendShadowed = (
 
 export interface ShadowOptions {
   readonly streams: EventStreams
-  /** Undefined without workers, as in the test bench of plugins. */
+  /** Undefined without workers, as in the test harness for plugins. */
   readonly sendShadowed?: SendShadowed
 }
 
@@ -79,60 +85,63 @@ export function configurationRoutes(
   options: ServiceOptions & ResultOptions & CopyReadOptions & ShadowOptions,
 ): readonly AdminOperation[] {
   const { run, runInChild } = createRunner(options)
-  const readerPlans = new ReaderPlans(runInChild, options.clock)
+  const readOnlyPlans = new ReadOnlyPlans(runInChild, options.clock)
   const audit = new AuditLog(options)
 
-  const runRequest = <T>({ files, api_tokens, at }: ConfigurationRequest, ask: Ask<T>): Promise<T> =>
-    api_tokens || at !== undefined ? runInChild(ask) : run(charactersOf(files), ask)
+  const runRequest = <T>(
+    { files, api_tokens, at }: ConfigurationRequest,
+    call: ServiceCall<T>,
+  ): Promise<T> => (api_tokens || at !== undefined ? runInChild(call) : run(maxExpandedSize(files), call))
 
   const logExport = (ctx: RouterContext): void => {
     if (!isReader(ctx)) audit.logExport(ctx)
   }
 
   const sendPlan = async (ctx: RouterContext): Promise<void> => {
-    if (isReader(ctx)) return sendResult(ctx, await readerPlans.plan(() => readRequest(ctx)))
-    const asked = await readRequest(ctx)
-    const { shadow_ms: shadowMs, at } = asked
+    if (isReader(ctx)) return sendResult(ctx, await readOnlyPlans.plan(() => readRequest(ctx)))
+    const request = await readRequest(ctx)
+    const { shadow_ms: shadowMs, at } = request
     if (shadowMs && at !== undefined)
       throw badRequest('shadow_ms: a shadow run is not possible for a plan against a past state')
-    const plan = await runRequest(asked, (service) => service[shadowMs ? 'planShadow' : 'plan'](asked))
+    const plan = await runRequest(request, (service) => service[shadowMs ? 'planShadow' : 'plan'](request))
     if (shadowMs && plan.shadow && options.sendShadowed)
-      options.sendShadowed(ctx, options.streams, plan, shadowMs, asked)
+      options.sendShadowed(ctx, options.streams, plan, shadowMs, request)
     else sendResult(ctx, plan)
   }
 
   const apply = async (
     ctx: RouterContext,
-    asked: ConfigurationRequest,
+    request: ConfigurationRequest,
     method: 'apply' | 'load' = 'apply',
   ): Promise<ConfigurationResult> => {
-    if (asked.at !== undefined) throw badRequest('at: only a plan can be run against a past state')
-    if (asked.shadow_ms !== undefined)
+    if (request.at !== undefined) throw badRequest('at: only a plan can be run against a past state')
+    if (request.shadow_ms !== undefined)
       throw badRequest('shadow_ms: a shadow run is only possible with a plan')
-    const result = await runRequest(asked, (service) => service[method](asked, actorOf(ctx)))
-    return deliverResult(ctx, result, { ...options, ackTimeoutMs: asked.timeout_ms })
+    const result = await runRequest(request, (service) => service[method](request, actorOf(ctx)))
+    return deliverResult(ctx, result, { ...options, ackTimeoutMs: request.timeout_ms })
   }
 
   const exportStored = async (ctx: RouterContext): Promise<void> => {
-    const asked = parseExport(ctx)
+    const request = parseExport(ctx)
     await sendExport(ctx, options, (write) => {
-      const ask: Ask<ExportedFile> = (service) => service.export(asked, write)
-      return asked.at === undefined ? run(0, ask, isReader(ctx)) : runInChild(ask, isReader(ctx))
+      const call: ServiceCall<ExportedFile> = (service) => service.export(request, write)
+      return request.at === undefined ? run(0, call, isReader(ctx)) : runInChild(call, isReader(ctx))
     })
     logExport(ctx)
   }
 
-  // Always in a process of its own: during an outage, requests need this thread for their lookups.
+  // Exports from the node's local copy (its on-disk replica of the configuration). Always runs in a child
+  // process, because during an outage, proxied requests need this thread for their lookups.
   const exportCopy = async (ctx: RouterContext): Promise<void> => {
-    const asked = parseExport(ctx)
-    const { position } = await sendExport<CopiedFile>(ctx, options, (write) =>
-      runInChild((service) => service.exportCopy(asked, write), isReader(ctx)),
+    const request = parseExport(ctx)
+    const { position } = await sendExport<ExportedLocalCopy>(ctx, options, (write) =>
+      runInChild((service) => service.exportCopy(request, write), isReader(ctx)),
     )
     ctx.set(copyHeader, String(position))
     logExport(ctx)
   }
 
-  const exportPresent = orFromCopy(options.copy, exportStored, exportCopy)
+  const exportCurrent = withCopyFallback(options.copy, exportStored, exportCopy)
 
   return [
     {
@@ -142,7 +151,7 @@ export function configurationRoutes(
       right: 'read',
       body: configurationRequest,
       bodyBytesMax,
-      responses: { 200: described, 400: refused },
+      responses: { 200: changesResponse, 400: invalidFilesResponse },
       handle: sendPlan,
     },
     {
@@ -151,7 +160,7 @@ export function configurationRoutes(
       summary: 'Applies configuration files to the gateway atomically',
       body: configurationRequest,
       bodyBytesMax,
-      responses: { 200: described, 400: refused, 409: outdated },
+      responses: { 200: changesResponse, 400: invalidFilesResponse, 409: stalePlanResponse },
       async handle(ctx) {
         sendResult(ctx, await apply(ctx, await readRequest(ctx)))
       },
@@ -167,18 +176,18 @@ export function configurationRoutes(
         momentParameter('at', 'export the configuration as it was at this point'),
       ],
       responses: {
-        200: jsonResponse('The file', exported),
+        200: jsonResponse('The file', exportSchema),
         404: '`at` is not in the log',
       },
-      // The copy has no past.
-      handle: (ctx) => (queryOf(ctx).at === undefined ? exportPresent(ctx) : exportStored(ctx)),
+      // The local copy has no history, so `at` needs Postgres.
+      handle: (ctx) => (queryOf(ctx).at === undefined ? exportCurrent(ctx) : exportStored(ctx)),
     },
     {
       method: 'get',
       path: '/config/from-apis',
       summary: 'Exports Kong 0.8 APIs as a file of services and routes, including their secrets',
       responses: {
-        200: jsonResponse('The file, with notes on differences in behavior', converted),
+        200: jsonResponse('The file, with notes on differences in behavior', conversionSchema),
       },
       async handle(ctx) {
         send(ctx, 200, { ...(await runInChild((service) => service.exportApis())) })
@@ -189,14 +198,14 @@ export function configurationRoutes(
       method: 'post',
       path: '/config',
       summary: 'Replaces the entire configuration with a file, like Kong in DB-less mode',
-      body: exported.partial(),
+      body: exportSchema.partial(),
       bodyBytesMax,
       parameters: [
         queryParameter('check_hash', 'set to 1 to return 304 if nothing changes', text),
         queryParameter('flatten_errors', 'set to 1 to list errors by entity in `flattened_errors`', text),
       ],
       responses: {
-        201: jsonResponse('The changes, and the entities in the file by type and id', loaded),
+        201: jsonResponse('The changes, and the entities in the file by type and id', loadReportSchema),
         304: { description: 'With `check_hash`: the gateway already matches the file' },
         400: 'The file contains errors; nothing was changed',
       },
@@ -204,14 +213,14 @@ export function configurationRoutes(
         const { check_hash, flatten_errors } = queryOf(ctx)
         const text = await readFile(ctx)
         const files = [{ name: 'config', text }]
-        const asked = configurationRequest.parse({ files, prune: true })
-        const result = await apply(ctx, asked, 'load')
+        const request = configurationRequest.parse({ files, prune: true })
+        const result = await apply(ctx, request, 'load')
         const { errors, outcome } = result.report
-        // A hash of the text would overlook what others have written since.
+        // Use the plan's outcome, since a hash of the file would miss changes that others have made since.
         const isSame = outcome === 'unchanged' && isOn(check_hash)
         if (errors.length === 0) return sendResult(ctx, result, isSame ? 304 : 201)
-        const message = `declarative config is invalid: ${errors.map(describeFault).join('; ')}`
-        const fields = await run(charactersOf(files), (service) =>
+        const message = `declarative config is invalid: ${errors.map(describeFileIssue).join('; ')}`
+        const fields = await run(maxExpandedSize(files), (service) =>
           service.errorFields(text, errors, isOn(flatten_errors)),
         )
         const error = { code: 14, name: 'invalid declarative configuration', message, ...fields }
@@ -232,10 +241,10 @@ function isOn(parameter: string | undefined): boolean {
 }
 
 async function readRequest(ctx: RouterContext): Promise<ConfigurationRequest> {
-  const asked = parseRequest(configurationRequest, (await readFilesInput(ctx, bodyBytesMax)).input)
+  const request = parseRequest(configurationRequest, (await readFilesInput(ctx, bodyBytesMax)).input)
   // A shadow run shows the paths of requests, and runs the patterns of the files on all nodes.
-  if (asked.shadow_ms !== undefined) requireRight(ctx, 'admin')
-  return asked
+  if (request.shadow_ms !== undefined) requireRight(ctx, 'admin')
+  return request
 }
 
 /** The file is the body, or its member `config`. */

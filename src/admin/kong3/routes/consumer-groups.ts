@@ -11,27 +11,30 @@ import { isUuid } from '../../../model/tables/uuid.ts'
 import { type AdminOperation, jsonResponse, queryParameter } from '../../server/admin-operation.ts'
 import { entityTag, sendTagged } from '../../server/entity-tag.ts'
 import { send } from '../../server/reply.ts'
-import { EntityApi, type EntityApiOptions, type Work } from '../entity-api.ts'
+import { EntityApi, type EntityApiOptions, type WriteHandler } from '../entity-api.ts'
 import type { EntityReader } from '../entity-reader.ts'
 import { parentParameters } from '../entity-routes.ts'
 import { pageBody, parseOffset, parseSize, queryOf } from '../listing.ts'
-import { nothingFound, refuse } from '../refusal.ts'
+import { notFoundResponse, rejectWith } from '../rejections.ts'
 
 /** One end of a membership. */
-interface End {
+interface MembershipEnd {
   readonly entity: Entity
   /** The field of the membership that refers to it. */
   readonly field: string
-  /** The member of a request's body that names it. */
+  /** The request body property that identifies it. */
   readonly input: string
 }
 
-const groupEnd: End = { entity: consumerGroups, field: 'consumer_group', input: 'group' }
-const consumerEnd: End = { entity: consumers, field: 'consumer', input: 'consumer' }
+const groupEnd: MembershipEnd = { entity: consumerGroups, field: 'consumer_group', input: 'group' }
+const consumerEnd: MembershipEnd = { entity: consumers, field: 'consumer', input: 'consumer' }
 
-/** Each membership takes a few statements of the transaction. Files write any number in one. */
-const writtenMax = 1000
-const readAtOnce = 1000
+/**
+ * The most memberships that one request may write, since each takes several SQL statements. A file can write
+ * any number in a single statement.
+ */
+const maxWrittenMemberships = 1000
+const readBatchSize = 1000
 
 /** Returns `routes` with the paths of memberships, and with the members in the response for one group. */
 export function withMembershipRoutes(
@@ -39,27 +42,27 @@ export function withMembershipRoutes(
   options: EntityApiOptions,
 ): readonly AdminOperation[] {
   if (options.model.entities.get(consumerGroups.name) !== consumerGroups) return routes
-  const ofGroup = new MembershipApi(options, groupEnd, consumerEnd)
-  const ofConsumer = new MembershipApi(options, consumerEnd, groupEnd)
+  const groupApi = new MembershipApi(options, groupEnd, consumerEnd)
+  const consumerApi = new MembershipApi(options, consumerEnd, groupEnd)
   const option = queryParameter('list_consumers', '`false` omits the members', { type: 'boolean' })
   const withMembers = (route: AdminOperation): AdminOperation =>
     route.method === 'get' && route.path === pathOf(groupEnd)
       ? {
           ...route,
           parameters: [...(route.parameters ?? []), option],
-          handle: (ctx) => ofGroup.showOwner(ctx),
+          handle: (ctx) => groupApi.showOwner(ctx),
         }
       : route
-  return [...routes.map(withMembers), ...ofGroup.routes(), ...ofConsumer.routes()]
+  return [...routes.map(withMembers), ...groupApi.routes(), ...consumerApi.routes()]
 }
 
-/** The memberships of the row that a path begins with, their owner. */
+/** Serves the memberships of an owner: the group or consumer that the path starts with. */
 class MembershipApi {
   readonly #api: EntityApi
-  readonly #own: End
-  readonly #other: End
+  readonly #own: MembershipEnd
+  readonly #other: MembershipEnd
 
-  constructor(options: EntityApiOptions, own: End, other: End) {
+  constructor(options: EntityApiOptions, own: MembershipEnd, other: MembershipEnd) {
     this.#api = new EntityApi(options)
     this.#own = own
     this.#other = other
@@ -116,12 +119,12 @@ class MembershipApi {
     const { name } = this.#other.entity
     const others = queryOf(ctx)[`list_${name}`] !== 'false' && { [name]: await this.#readAll(reader, owner) }
     const body = { ...owner, [this.#own.field]: owner, ...others }
-    // The tag stands for the row alone, so it must not give 304 for a response with members.
+    // The ETag covers only the row, so it must not give 304 for a response with members.
     if (others) send(ctx, 200, body)
     else sendTagged(ctx, body, entityTag(owner))
   }
 
-  /** Kong's Go client reads one page only, so the list is whole unless the query asks for pages. */
+  /** Kong's Go client reads one page only, so the list is complete unless the query requests paging. */
   async #list(ctx: RouterContext): Promise<void> {
     const reader = this.#api.readerFor(ctx)
     const owner = await findIn(ctx, reader, this.#own)
@@ -140,7 +143,7 @@ class MembershipApi {
 
   #add(ctx: RouterContext): Promise<void> {
     const [own, other] = [this.#own, this.#other]
-    const add: Work = async (writer, _params, body) => {
+    const add: WriteHandler = async (writer, _params, body) => {
       const owner = await findIn(ctx, writer, own)
       const added: Row[] = []
       for (const key of parseKeys(other.input, body.input[other.input])) {
@@ -165,8 +168,12 @@ class MembershipApi {
   #removeAll(ctx: RouterContext): Promise<void> {
     return this.#api.write(ctx, 204, memberships, async (writer) => {
       const where = { [this.#own.field]: String((await findIn(ctx, writer, this.#own)).id) }
-      const rows = await writer.listStored(memberships, { where, after: null, size: writtenMax + 1 })
-      requireFew(rows)
+      const rows = await writer.listStored(memberships, {
+        where,
+        after: null,
+        size: maxWrittenMemberships + 1,
+      })
+      assertWithinLimit(rows)
       for (const { id } of rows) await writer.remove({ entity: memberships }, String(id))
       return null
     })
@@ -177,13 +184,13 @@ class MembershipApi {
     const other = await findIn(ctx, reader, this.#other)
     const where = { [this.#own.field]: String(owner.id), [this.#other.field]: String(other.id) }
     const [membership] = await reader.listStored(memberships, { where, after: null, size: 1 })
-    return membership ? { id: String(membership.id), other } : refuse(nothingFound)
+    return membership ? { id: String(membership.id), other } : rejectWith(notFoundResponse)
   }
 
   async #readAll(reader: EntityReader, owner: Row): Promise<readonly Row[]> {
     const all: Row[] = []
     for (let after: string | null = null; ; ) {
-      const { rows, last }: Page = await this.#readPage(reader, owner, after, readAtOnce)
+      const { rows, last }: Page = await this.#readPage(reader, owner, after, readBatchSize)
       all.push(...rows)
       if (last === null) return all
       after = last
@@ -206,29 +213,32 @@ interface Page {
   readonly last: string | null
 }
 
-function pathOf({ entity: { name } }: End): string {
+function pathOf({ entity: { name } }: MembershipEnd): string {
   return `/${name}/:${name}`
 }
 
-function findIn({ params }: RouterContext, reader: EntityReader, end: End): Promise<Row> {
+function findIn({ params }: RouterContext, reader: EntityReader, end: MembershipEnd): Promise<Row> {
   return find(reader, end, params[end.entity.name] as string)
 }
 
-async function find(reader: EntityReader, { entity, input }: End, key: string): Promise<Row> {
+async function find(reader: EntityReader, { entity, input }: MembershipEnd, key: string): Promise<Row> {
   return (
     (await reader.find({ entity }, key)) ??
-    refuse({ status: 404, body: { message: `No ${input} named '${key}'` } })
+    rejectWith({ status: 404, body: { message: `No ${input} named '${key}'` } })
   )
 }
 
 function parseKeys(name: string, value: Json = []): readonly string[] {
   const keys = [value].flat()
-  requireFew(keys)
+  assertWithinLimit(keys)
   if (keys.length > 0 && keys.every((key) => typeof key === 'string')) return keys
-  return refuse({ status: 400, body: { message: `${name}: expected a name or an id, or a list of them` } })
+  return rejectWith({
+    status: 400,
+    body: { message: `${name}: expected a name or an id, or a list of them` },
+  })
 }
 
-function requireFew({ length }: readonly unknown[]): void {
-  const message = `a request can change at most ${writtenMax} memberships: apply a file, or delete the group`
-  if (length > writtenMax) refuse({ status: 400, body: { message } })
+function assertWithinLimit({ length }: readonly unknown[]): void {
+  const message = `a request can change at most ${maxWrittenMemberships} memberships: apply a file, or delete the group`
+  if (length > maxWrittenMemberships) rejectWith({ status: 400, body: { message } })
 }

@@ -22,10 +22,13 @@ import { queryOf } from '../listing.ts'
 
 type Query = ReturnType<typeof queryOf>
 
-const sizeDefault = 20
-const rowsDefault = 10
-/** Limit of `size` times `rows`. So many rows take about half a second, in short steps. */
-const pageRowsMax = 5000
+const defaultPageSize = 20
+const defaultRowsPerChange = 10
+/**
+ * The maximum of `size` times `rows`. This many rows take about half a second, spread over several event loop
+ * iterations.
+ */
+const maxRowsPerPage = 5000
 
 export const momentParameter = (name: string, description: string) =>
   queryParameter(name, `${description}: a change number, or a time such as 2026-03-01T12:00:00Z`, text)
@@ -50,8 +53,8 @@ const historyParameters = [
     'include sessions, tokens, sign-ins, and other writes caused by plugins or expiry',
     flag,
   ),
-  queryParameter('size', 'changes per page', count.default(sizeDefault)),
-  queryParameter('rows', 'entities to return per change', count.default(rowsDefault)),
+  queryParameter('size', 'changes per page', count.default(defaultPageSize)),
+  queryParameter('rows', 'entities to return per change', count.default(defaultRowsPerChange)),
   queryParameter('skip', 'entities to skip in each change', count),
   showSecrets,
 ]
@@ -66,7 +69,7 @@ export function historyRoutes(sources: HistorySources): readonly AdminOperation[
   const sourcesFor = (ctx: RouterContext) => ({
     ...sources,
     isReader: isReader(ctx),
-    showsCustomTexts: parseFlag('show_secrets', queryOf(ctx).show_secrets) && !isReader(ctx),
+    showsCustomStrings: parseFlag('show_secrets', queryOf(ctx).show_secrets) && !isReader(ctx),
     showsUsers: hasRight(ctx, 'users'),
   })
   return [
@@ -114,7 +117,10 @@ export function parseMoment(name: string, value: string | undefined): Moment | u
   throw badRequest(`${name}: expected a change number, or a time such as 2026-03-01T12:00:00Z`)
 }
 
-/** Refuses unknown parameters. If a misspelt filter were ignored, the response would pass for filtered. */
+/**
+ * Rejects unknown parameters. If a misspelt filter were ignored, the response would be mistaken for a
+ * filtered one.
+ */
 function readQuery(ctx: RouterContext, parameters: readonly Parameter[]): Query {
   const query = queryOf(ctx)
   for (const [name, value = ''] of Object.entries(query)) {
@@ -130,8 +136,11 @@ function parseRequest(query: Query): HistoryRequest {
     throw badRequest('id: requires entity and cannot be combined with name')
   if ((kind === undefined) !== ((name ?? id) === undefined))
     throw badRequest('entity and name: expected both or neither')
-  const size = Math.max(1, parseInteger('size', query.size ?? sizeDefault, pageRowsMax / rowsDefault))
-  const rows = parseInteger('rows', query.rows ?? rowsDefault, Math.floor(pageRowsMax / size))
+  const size = Math.max(
+    1,
+    parseInteger('size', query.size ?? defaultPageSize, maxRowsPerPage / defaultRowsPerChange),
+  )
+  const rows = parseInteger('rows', query.rows ?? defaultRowsPerChange, Math.floor(maxRowsPerPage / size))
   return {
     subject: kind === undefined || name === undefined ? undefined : { kind, name },
     row: kind === undefined || id === undefined ? undefined : { kind, id },

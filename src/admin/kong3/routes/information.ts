@@ -17,17 +17,17 @@ export interface NodeInformation extends Information, CopyReadOptions {
   readonly nodeId: string
   readonly store: Store
   readonly plugins: readonly { readonly name: string; readonly priority?: number }[]
-  /** Returns the present values that features put in the place of settings. */
+  /** Returns values from features that override the settings shown in `configuration`. */
   readonly featureInformation?: () => JsonObject
 }
 
 export function informationRoutes(node: NodeInformation): readonly AdminOperation[] {
   return [
     ...withCopyReads(node, (source) => [
-      textRoute('/', 'Returns information about this node', () => describeNode(source)),
+      informationRoute('/', 'Returns information about this node', () => describeNode(source)),
     ]),
     statusRoute(node),
-    textRoute('/timers', "Returns this node's pending timers", async () => ({
+    informationRoute('/timers', "Returns this node's pending timers", async () => ({
       worker: { id: 0, count: node.health().workers.wanted },
       stats: {
         sys: { ...countTimers(), total: countTimers().pending, runs: 0, waiting: 0 },
@@ -35,7 +35,7 @@ export function informationRoutes(node: NodeInformation): readonly AdminOperatio
         flamegraph: { running: '', pending: '', elapsed_time: '' },
       },
     })),
-    textRoute('/plugins/enabled', 'Lists the plugins available on this node', async () => ({
+    informationRoute('/plugins/enabled', 'Lists the plugins available on this node', async () => ({
       enabled_plugins: node.plugins.map(({ name }) => name),
     })),
   ]
@@ -44,7 +44,7 @@ export function informationRoutes(node: NodeInformation): readonly AdminOperatio
 export function statusRoute(
   node: Pick<Information, 'status' | 'health' | 'configurationHash'>,
 ): AdminOperation {
-  return textRoute(
+  return informationRoute(
     '/status',
     "Returns this node's connection, request and memory statistics",
     async (query) => ({
@@ -109,11 +109,11 @@ function formatBytes(bytes: number, { unit = 'm', scale = '2' }: Query): string 
   return `${(bytes / divisor).toFixed(Math.min(Number.parseInt(scale, 10) || 0, 20))} ${suffix}`
 }
 
-/** /endpoints lists all paths, itself included, by their parts. */
+/** Adds /endpoints, which lists all paths including its own, sorted segment by segment. */
 export function withEndpoints(routes: readonly AdminOperation[]): readonly AdminOperation[] {
   const all: readonly AdminOperation[] = [
     ...routes,
-    textRoute('/endpoints', 'Lists all endpoints', async () => ({ data: paths })),
+    informationRoute('/endpoints', 'Lists all endpoints', async () => ({ data: paths })),
   ]
   const paths = [...new Set(all.map(({ path }) => path.replaceAll(/:(\w+)/g, '{$1}')))].sort((a, b) =>
     a.replaceAll('/', '\0') < b.replaceAll('/', '\0') ? -1 : 1,
@@ -123,7 +123,7 @@ export function withEndpoints(routes: readonly AdminOperation[]): readonly Admin
 
 const anything: JsonSchema = { type: 'object' }
 
-function textRoute(
+function informationRoute(
   path: string,
   summary: string,
   read: (query: Query) => Promise<JsonObject>,

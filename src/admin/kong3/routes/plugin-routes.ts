@@ -13,7 +13,7 @@ import {
   type RouteResponse,
   schemaRef,
 } from '../../server/admin-operation.ts'
-import { nameNodes } from '../../server/delivery.ts'
+import { setDeliveryHeaders } from '../../server/delivery.ts'
 import { AdminError } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
 import { readInput } from '../input.ts'
@@ -62,10 +62,10 @@ function describe(status: number, response: string | AdminResponse): RouteRespon
 function sendReply(ctx: RouterContext, { status, body, nodes }: AdminReply): void {
   if (nodes) {
     const applied = Object.keys(nodes.answers).length
-    nameNodes(ctx, { applied, of: applied + nodes.unanswered.length, lagging: nodes.unanswered })
+    setDeliveryHeaders(ctx, { applied, of: applied + nodes.unanswered.length, lagging: nodes.unanswered })
   }
   if (body === undefined) {
-    // Koa would send the name of the status as the body. It sets 204 for null, so the status comes after.
+    // Koa would send the status text as the body. It sets 204 for null, so the status comes after.
     ctx.body = null
     ctx.status = status
   } else {
@@ -78,7 +78,7 @@ function adminErrorOf({ answer }: Refusal): AdminError {
 }
 
 /**
- * @param routes  all routes of the API, those of custom plugins after those of shipped ones
+ * @param routes  all routes of the API, those of custom plugins after those of bundled ones
  * @throws {TroopError} `plugin-broken` if a request for a plugin's route could also be meant for another
  *   route
  */
@@ -95,29 +95,32 @@ export function requireFreePaths(routes: readonly AdminOperation[]): void {
 }
 
 /**
- * Adds the routes of features. The path of a new route was free in a released version, so a plugin that has
- * the path keeps it, and its node still starts.
+ * Adds the routes of features, unless a plugin already has the path. A new route's path was free in earlier
+ * releases, so the plugin keeps it and its node still starts.
  */
 export function addUnlessTaken(
   routes: AdminOperation[],
   added: readonly AdminOperation[],
   logger: Logger,
 ): void {
-  const ofPlugins = routes.filter(({ plugin }) => plugin !== undefined)
+  const pluginRoutes = routes.filter(({ plugin }) => plugin !== undefined)
   for (const route of added) {
-    if (route.isReserved || !ofPlugins.some(({ path }) => overlap(path, route.path))) routes.push(route)
+    if (route.isReserved || !pluginRoutes.some(({ path }) => overlap(path, route.path))) routes.push(route)
     else logger.warn('an Admin route of Troop is absent: a plugin has its path', { route: nameOf(route) })
   }
 }
 
-/** Marks routes whose paths no release has left to plugins. A plugin with such a path is refused. */
+/**
+ * Marks routes whose paths were never available to plugins in any release. A plugin that uses such a path is
+ * rejected.
+ */
 export function reserved(routes: readonly AdminOperation[]): AdminOperation[] {
   return routes.map((route) => ({ ...route, isReserved: true }))
 }
 
 /**
- * The first pattern that matches a path decides on all of its methods, so another method does not end a
- * collision.
+ * Whether two routes conflict. The first pattern that matches a path handles all of its methods, so using a
+ * different method does not avoid a conflict.
  */
 function collide(one: AdminOperation, other: AdminOperation): boolean {
   if (one.plugin !== other.plugin) return overlap(one.path, other.path)
@@ -128,8 +131,11 @@ function collide(one: AdminOperation, other: AdminOperation): boolean {
 
 function overlap(path: string, otherPath: string): boolean {
   const [segments, others] = [path.split('/'), otherPath.split('/')]
-  const agree = (one: string, other = '') => one === other || one.startsWith(':') || other.startsWith(':')
-  return segments.length === others.length && segments.every((segment, i) => agree(segment, others[i]))
+  const segmentsMatch = (one: string, other = '') =>
+    one === other || one.startsWith(':') || other.startsWith(':')
+  return (
+    segments.length === others.length && segments.every((segment, i) => segmentsMatch(segment, others[i]))
+  )
 }
 
 function nameOf({ method, path }: AdminOperation): string {

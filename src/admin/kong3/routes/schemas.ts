@@ -1,4 +1,4 @@
-// /schemas: documents from which clients take types and defaults, and checks that write nothing.
+// /schemas: schema documents, from which clients read types and defaults, and validation that writes nothing.
 
 import type { JsonObject } from '../../../base/json.ts'
 import type { PluginType } from '../../../model/entities/plugins.ts'
@@ -15,10 +15,10 @@ import { isCredential, rightToWrite } from '../consumer-rows.ts'
 import { prepareWrite } from '../entity-writer.ts'
 import { formHintsOf } from '../form-hints.ts'
 import { readInput } from '../input.ts'
-import { refuse } from '../refusal.ts'
+import { rejectWith } from '../rejections.ts'
 
 export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]): readonly AdminOperation[] {
-  // Fixed words come first: /schemas/plugins/validate is no plugin called validate.
+  // Literal paths come first, so that /schemas/plugins/validate is not read as a plugin called validate.
   return [
     {
       method: 'post',
@@ -34,7 +34,7 @@ export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]
       },
       async handle(ctx) {
         const name = ctx.params.entity as string
-        const entity = model.entities.get(name) ?? unknown('entity', name)
+        const entity = model.entities.get(name) ?? rejectUnknown('entity', name)
         requireRight(ctx, rightToWrite(entity))
         await prepareWrite(model, entity, await readInput(ctx))
         send(ctx, 200, { message: 'schema validation successful' })
@@ -97,16 +97,16 @@ function documentRoute(
     responses: { 200: jsonResponse('The schema', { type: 'object' }), 404: `No such ${kind}` },
     handle(ctx) {
       const name = ctx.params.name as string
-      send(ctx, 200, find(name) ?? unknown(kind, name))
+      send(ctx, 200, find(name) ?? rejectUnknown(kind, name))
     },
   }
 }
 
-function unknown(kind: string, name: string): never {
-  return refuse({ status: 404, body: { message: `No ${kind} named '${name}'` } })
+function rejectUnknown(kind: string, name: string): never {
+  return rejectWith({ status: 404, body: { message: `No ${kind} named '${name}'` } })
 }
 
-/** An older path shows the fields of `config` alone. */
+/** For the legacy path /plugins/schema/:name, which shows only the fields of `config`. */
 function configOf(document: JsonObject | undefined): JsonObject | undefined {
   const fields = document?.fields as readonly JsonObject[] | undefined
   return fields?.find(({ config }) => config)?.config as JsonObject | undefined

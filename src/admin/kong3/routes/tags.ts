@@ -13,11 +13,11 @@ import { count, listOf, text } from '../../../reports/member-types.ts'
 import { type AdminOperation, jsonResponse, pathParameter } from '../../server/admin-operation.ts'
 import { send } from '../../server/reply.ts'
 import { pageBody, pageSchema, parseOffset, parseSize } from '../listing.ts'
-import { nothingFound, refuse } from '../refusal.ts'
+import { notFoundResponse, rejectWith } from '../rejections.ts'
 
 /**
- * The tags before a place in the list: all of earlier entities, of rows up to `after`, and `skipped` further
- * ones.
+ * A position in the list of tags. It comes after all tags of earlier entity types, all tags of rows up to the
+ * id `after`, and `skipped` more tags.
  */
 type TagCursor = readonly [entity: string, after: string | null, skipped: number]
 
@@ -26,12 +26,12 @@ const tagCounts = z.object({ total: count, data: listOf(z.object({ tag: text, ro
 
 interface Tagged {
   readonly row: z.infer<typeof taggedRow>
-  /** The place behind it. */
+  /** The cursor just after this tag. */
   readonly end: TagCursor
 }
 
 /** The Admin UI offers these as links, and more would fill the screen. */
-const countedTagsMax = 200
+const maxCountedTags = 200
 
 export function tagRoutes(
   store: Store,
@@ -44,9 +44,9 @@ export function tagRoutes(
 
   const list = async (ctx: RouterContext, tag?: string): Promise<void> => {
     const size = parseSize(ctx)
-    const isPlace = ([name, after, skipped]: readonly Json[]) =>
+    const isValidCursor = ([name, after, skipped]: readonly Json[]) =>
       names.includes(name as string) && (after === null || isUuid(after)) && Number.isInteger(skipped)
-    const start = parseOffset(ctx, isPlace) as TagCursor | null
+    const start = parseOffset(ctx, isValidCursor) as TagCursor | null
     const found: Tagged[] = []
     for (const name of names.slice(start ? names.indexOf(start[0]) : 0)) {
       const from = name === start?.[0] ? start : ([name, null, 0] as const)
@@ -85,7 +85,7 @@ export function tagRoutes(
       path: '/tags',
       summary: 'Always rejected: tags are written as part of their entities',
       responses: { 400: 'Always' },
-      handle: () => refuse(schemaViolation(RecordFaults.of({ tags: new Fault('plugin', readOnly) }))),
+      handle: () => rejectWith(schemaViolation(RecordFaults.of({ tags: new Fault('plugin', readOnly) }))),
     },
     {
       method: 'get',
@@ -108,10 +108,10 @@ export function tagRoutes(
       },
       async handle(ctx) {
         const name = ctx.params.entity as string
-        const table = tables.get(name) ?? refuse(nothingFound)
+        const table = tables.get(name) ?? rejectWith(notFoundResponse)
         send(ctx, 200, {
           total: await store.count(table),
-          data: await rowSearch.countTags(table, countedTagsMax),
+          data: await rowSearch.countTags(table, maxCountedTags),
         })
       },
     },
@@ -127,7 +127,7 @@ async function readTags(
   limit: number,
   tag: string | undefined,
 ): Promise<readonly Tagged[]> {
-  // Every row that has tags has all tags of an empty list.
+  // With an empty list, the filter matches every row that has tags.
   const wanted = { every: tag === undefined ? [] : [tag] }
   const found: Tagged[] = []
   let after = start

@@ -1,9 +1,9 @@
-// Takes changes back: /config/undo/plan returns the plan, and /config/undo applies it.
+// Reverts changes: /config/undo/plan returns the plan, and /config/undo applies it.
 
 import type { RouterContext } from '@koa/router'
 import type { Actor } from '../../../base/actor.ts'
 import { type UndoRange, undoReport, undoRequest } from '../../../reports/undo.ts'
-import { undoRefusal } from '../../declarative/configuration.ts'
+import { undoRejectionReport } from '../../declarative/configuration.ts'
 import { createRunner, type ServiceOptions } from '../../declarative/configuration-service.ts'
 import type { ChangeLog } from '../../history/change-log.ts'
 import { chooseChanges } from '../../history/chosen-changes.ts'
@@ -16,7 +16,7 @@ import {
   deliverResult,
   parseRequest,
   type ResultOptions,
-  refusalResponse,
+  rejectionResponse,
   sendResult,
 } from '../configuration-results.ts'
 import { readInput } from '../input.ts'
@@ -27,11 +27,11 @@ interface UndoRouteOptions extends ServiceOptions, ResultOptions, TokenOptions {
 
 const responses = {
   200: jsonResponse('The changes', undoReport),
-  400: refusalResponse('The undo is not possible or not allowed; see `errors`', undoReport),
-  409: refusalResponse('An entity has changed in the meantime; see `errors`', undoReport),
+  400: rejectionResponse('The undo is not possible or not allowed; see `errors`', undoReport),
+  409: rejectionResponse('An entity has changed in the meantime; see `errors`', undoReport),
 }
 
-/** An event takes about as long to plan as this much of a file. */
+/** An event takes about as long to plan as this many characters of a file. */
 const charactersPerEvent = 20
 
 export function undoRoutes(options: UndoRouteOptions): readonly AdminOperation[] {
@@ -44,15 +44,15 @@ export function undoRoutes(options: UndoRouteOptions): readonly AdminOperation[]
     return first && last ? last.position - first.first + 1 : 0
   }
 
-  const answer = async (ctx: RouterContext, actor?: Actor): Promise<void> => {
-    const asked = parseRequest(undoRequest, (await readInput(ctx)).input)
-    const range = await chooseChanges(sources, asked)
-    if ('code' in range) return send(ctx, 400, undoRefusal([range]))
-    const { until: _, ...rest } = asked
+  const handleUndo = async (ctx: RouterContext, actor?: Actor): Promise<void> => {
+    const request = parseRequest(undoRequest, (await readInput(ctx)).input)
+    const range = await chooseChanges(sources, request)
+    if ('code' in range) return send(ctx, 400, undoRejectionReport([range]))
+    const { until: _, ...rest } = request
     const located = { ...rest, ...range }
     const size = (await countEvents(located)) * charactersPerEvent
     const result = await run(size, (service) => service.undo(located, actor))
-    sendResult(ctx, await deliverResult(ctx, result, { ...options, ackTimeoutMs: asked.timeout_ms }))
+    sendResult(ctx, await deliverResult(ctx, result, { ...options, ackTimeoutMs: request.timeout_ms }))
   }
 
   return [
@@ -62,7 +62,7 @@ export function undoRoutes(options: UndoRouteOptions): readonly AdminOperation[]
       summary: 'Previews an undo without changing anything',
       body: undoRequest,
       responses,
-      handle: (ctx) => answer(ctx),
+      handle: (ctx) => handleUndo(ctx),
     },
     {
       method: 'post',
@@ -71,7 +71,7 @@ export function undoRoutes(options: UndoRouteOptions): readonly AdminOperation[]
         "Atomically undoes a change, a range of changes, the changes that match a filter, or an entity's last change",
       body: undoRequest,
       responses,
-      handle: (ctx) => answer(ctx, actorOf(ctx)),
+      handle: (ctx) => handleUndo(ctx, actorOf(ctx)),
     },
   ]
 }

@@ -41,7 +41,7 @@ export function cacheRoutes(cache: NodeCache): readonly AdminOperation[] {
       async handle(ctx) {
         const value = await cache.read(ctx.params.key as string)
         if (value == null) throw notFound()
-        // Like 0.8, wraps a number or text in an object.
+        // Like Kong 0.8, wraps a number or string in an object.
         send(ctx, 200, typeof value === 'object' ? withoutNulls(value) : { message: value })
       },
     },

@@ -15,14 +15,14 @@ import { parametersOf } from '../request.ts'
 
 export interface ClusterView {
   members(): readonly ListedNode[]
-  /** Asks every node for its position. */
+  /** Queries every node for its position. */
   positions(): Promise<ClusterPositions>
   /** Removes a node permanently. Resolves to false if there is no node `name`. */
   forceLeave(name: string): Promise<boolean>
   failedNodes(): Promise<FailedNodes>
-  /** Removes the failed nodes that are silent, and returns all failed ones. */
+  /** Removes the failed nodes that have stopped sending heartbeats, and returns all failed ones. */
   removeFailed(): Promise<FailedNodes>
-  /** Connects to the node at `ip:port`. The response contains the message of an error. */
+  /** Connects to the node at `ip:port`. If it throws, the error's message is sent to the client. */
   joinAt(address: string): Promise<void>
 }
 
@@ -42,7 +42,7 @@ const shownPosition = listedMember.extend({
 })
 const positionList = z.object({ head: count, digest: text, data: listOf(shownPosition), total: count })
 
-/** @param activity  asks the members for details; undefined for the list that Kong 0.8 has */
+/** @param activity  queries the members for details; undefined for the list that Kong 0.8 has */
 export function clusterRoutes(cluster: ClusterView, activity?: ActivityView): readonly AdminOperation[] {
   return [
     membersRoute(cluster, activity),
@@ -100,13 +100,13 @@ function positionsRoute(cluster: ClusterView): AdminOperation {
   }
 }
 
-/** The name is in the path or, as in 0.8, in the query or body. */
+/** The name is in the path or, as in Kong 0.8, in the query or body. */
 function leaveRoutes(cluster: ClusterView): readonly AdminOperation[] {
   const forceLeave = async (ctx: RouterContext, text: string): Promise<void> => {
     const candidates = findNodes(cluster.members(), text).map(({ name }) => name)
     if (candidates.length > 1)
       throw new AdminError(409, { message: `Several nodes match ${text}`, candidates })
-    // A registered node that is no member yet is found by its whole name.
+    // A registered node that is not a member yet is found only by its full name.
     const [name = text] = candidates
     if (!isStorable(name) || !(await cluster.forceLeave(name))) throw notFound()
     sendNothing(ctx)

@@ -6,13 +6,13 @@ import { count, flag, listOf, text } from '../../../reports/member-types.ts'
 import type { ActivityView } from '../activity-view.ts'
 import { type AdminOperation, headerParameter, jsonType, queryParameter } from '../admin-operation.ts'
 import {
+  defaultPageSize,
   type EventQuery,
+  maxPageSize,
   nextEventsUrl,
   operations,
   parseEventQuery,
   parsePosition,
-  sizeDefault,
-  sizeMax,
 } from '../event-query.ts'
 import type { EventStreams } from '../event-streams.ts'
 import type { LogView } from '../log-view.ts'
@@ -71,7 +71,7 @@ export function eventRoutes(
       right: 'read',
       parameters: [
         queryParameter('since', 'only events after this change number', count),
-        queryParameter('size', 'events per page', count.max(sizeMax).default(sizeDefault)),
+        queryParameter('size', 'events per page', count.max(maxPageSize).default(defaultPageSize)),
         queryParameter('entity', 'only events for this collection', z.enum(names)),
         queryParameter('operation', 'only events of this type', z.enum(operations)),
         queryParameter(

@@ -1,4 +1,5 @@
-// What a node is asked about itself: /health and /ready here, / and /status by each Admin API.
+// A node's information about itself. /health and /ready are defined here; each Admin API defines its own /
+// and /status.
 
 import { z } from 'zod'
 import type { JsonObject } from '../../../base/json.ts'
@@ -7,7 +8,7 @@ import { count, countOrNull, flag, text, texts } from '../../../reports/member-t
 import { type AdminOperation, jsonResponse } from '../admin-operation.ts'
 import { send } from '../reply.ts'
 
-/** Connections of the proxy listeners, and requests since the start, with the names of 0.8. */
+/** Connections of the proxy listeners, and requests since startup, with Kong 0.8's field names. */
 export interface ServerCounters {
   readonly connections_active: number
   readonly connections_reading: number
@@ -35,7 +36,10 @@ export interface Information {
   readonly health: () => Health
 }
 
-/** Closed rows leave the node ready, or one row would take all nodes out. */
+/**
+ * Entities that the node cannot run (`closed_rows`) do not make it unready, or a single bad row would take
+ * all nodes out of service.
+ */
 const readyReport = z.object({
   ready: flag.describe('whether the node serves traffic, which does not require the database'),
   reason: text.exactOptional().describe('why the node is not ready'),
@@ -69,7 +73,7 @@ const healthReport = readyReport.extend({
 })
 export type Health = z.infer<typeof healthReport>
 
-/** The second one is Kong's (kong/status/ready.lua). */
+/** `/status/ready` is Kong's path (kong/status/ready.lua). */
 export const readyPaths = ['/ready', '/status/ready']
 
 /** /health: the process responds. /ready: load balancers may send traffic. */

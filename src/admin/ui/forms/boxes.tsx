@@ -1,18 +1,19 @@
-// A list or map with a box for each member: for code, and for other texts that do not fit into a line.
+// A form control for a list or map, with one text box per element. Used for code, and for other strings that
+// do not fit on one line.
 import type { ControlProps } from './control-props.ts'
 import { type Box, withLineEndsOf } from './field-text.ts'
 
 const emptyBox: Box = { name: '', text: '' }
 
 /** A longer text scrolls, so that the other fields stay in reach. */
-const rowsMax = 24
+const maxRows = 24
 const codeRowsMin = 4
 
 const plainTyping = { spellcheck: false, autocomplete: 'off', autocapitalize: 'off' } as const
 
 export function Boxes({ draft, field, common }: ControlProps) {
-  const present = draft.boxesOf(field)
-  const boxes = present.length > 0 ? present : [emptyBox]
+  const existing = draft.boxesOf(field)
+  const boxes = existing.length > 0 ? existing : [emptyBox]
   const set = (next: readonly Box[]) => draft.set(field.path, { boxes: next })
   const label = draft.labelOf(field.path)
   return (
@@ -34,13 +35,13 @@ export function Boxes({ draft, field, common }: ControlProps) {
             {...plainTyping}
             {...common}
             {...(i > 0 && { id: `${common.id}-${i}`, 'aria-label': `${label}, entry ${i + 1}` })}
-            rows={Math.min(rowsMax, Math.max(field.hasCode ? codeRowsMin : 0, text.split('\n').length + 1))}
+            rows={Math.min(maxRows, Math.max(field.hasCode ? codeRowsMin : 0, text.split('\n').length + 1))}
             value={text}
             onInput={(event) =>
               set(boxes.with(i, { name, text: withLineEndsOf(text, event.currentTarget.value) }))
             }
           />
-          {present.length > 0 && (
+          {existing.length > 0 && (
             <button
               type="button"
               class="plain"
@@ -50,7 +51,7 @@ export function Boxes({ draft, field, common }: ControlProps) {
               Remove
             </button>
           )}
-          {i === present.length - 1 && (
+          {i === existing.length - 1 && (
             <button
               type="button"
               class="plain"

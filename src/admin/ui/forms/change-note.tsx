@@ -1,4 +1,5 @@
-// What a save will do, beside its button. A count of fields says too little about some changes.
+// Summarizes what saving will do, next to the Save button. For some changes, a count of fields is not
+// informative enough.
 import { plugins, referencedKinds, upstreams } from '../kinds.ts'
 import { ServicesLosingTargets } from '../parts/row-links.tsx'
 import { read } from '../state/admin-client.ts'

@@ -3,14 +3,14 @@ import { useState } from 'preact/hooks'
 import { decodeText } from '../../../base/text.ts'
 import type { FieldProps } from './control-props.ts'
 
-/** The Admin API takes no larger request, and such a text would freeze the page. */
+/** The Admin API does not accept larger requests, and such a text would freeze the page. */
 const bytesMax = 10 * 2 ** 20
 
 export function DocumentChooser({ draft, field }: FieldProps) {
   const [error, setError] = useState<string>()
   const choose = async ({ currentTarget: input }: { currentTarget: HTMLInputElement }) => {
     const [file] = input.files ?? []
-    // The same file can be chosen again after it was corrected.
+    // Reset the input, so that the same file can be chosen again after it was corrected.
     input.value = ''
     if (!file) return
     try {

@@ -1,5 +1,5 @@
-// A row while it is edited. It keeps what was typed apart from what is stored, so a write sends only the
-// changed fields, and the changes can be put on top of someone else's.
+// The state of a row while it is being edited. It keeps typed input separate from stored values, so a write
+// sends only the changed fields, and the changes can be applied on top of someone else's.
 import { batch, computed, signal } from '@preact/signals'
 import type { Json, Row } from '../../../base/json.ts'
 import type { FormHint } from '../../../reports/form-hints.ts'
@@ -22,12 +22,15 @@ import { type FormField, rowOf, ttlField, valueAt, withValueAt } from './form-fi
 import { describeReferences, formatReference, parseReference } from './reference-text.ts'
 import { readFields, readHint } from './schema.ts'
 
-/** Stands for a typed secret after a sign-in. It is an error, or a save would generate another secret. */
+/**
+ * Replaces a typed secret that was dropped during a sign-in redirect. It shows as an error, since saving
+ * without it would generate a different secret.
+ */
 const lostSecret = { text: '', notation: undefined, isLost: true } as const
 
 /**
- * The text or the boxes of a field, or the value that was picked. A text keeps its notation when the stored
- * value changes.
+ * The input of one field: typed text, one text box per element, or a picked value. Text keeps its notation
+ * (see field-text.ts) when the stored value changes.
  */
 export type Entry =
   | { readonly text: string; readonly notation?: Notation }
@@ -37,10 +40,11 @@ export type Entry =
 
 interface Version {
   readonly row: Row
+  /** The row's ETag. */
   readonly tag: string
 }
 
-/** What a draft keeps during a sign-in. It has no secrets. */
+/** The part of a draft that is saved across a sign-in redirect. It contains no secrets. */
 export interface TypedDraft {
   readonly plugin: string | undefined
   readonly id: string | undefined
@@ -53,10 +57,10 @@ export interface TypedDraft {
 /** Pause in typing after which the Admin API checks the row. */
 const checkDelayMs = 300
 
-/** The check of a row looks up no others, so any id can stand for a reference. */
-const someReference = { id: '00000000-0000-4000-8000-000000000000' }
+/** Validation does not look up other rows, so any id can serve as a reference. */
+const placeholderReference = { id: '00000000-0000-4000-8000-000000000000' }
 
-const usualPorts: Readonly<Record<string, number>> = { http: 80, grpc: 80, https: 443, grpcs: 443 }
+const defaultPorts: Readonly<Record<string, number>> = { http: 80, grpc: 80, https: 443, grpcs: 443 }
 
 export class Draft {
   readonly kind: Kind
@@ -68,12 +72,12 @@ export class Draft {
   readonly stored = signal<Version | undefined>(undefined)
   /** By path. */
   readonly entries = signal<Readonly<Record<string, Entry>>>({})
-  /** The newer version, after a write was refused because of it. */
+  /** The newer version, after a write was rejected because of it. */
   readonly conflict = signal<Version | undefined>(undefined)
   /** The path to which a new row is posted. */
   readonly #list: string
-  readonly #refused = signal<FieldErrors>({})
-  /** Until then, a new row shows no errors about fields that are still to be filled in. */
+  readonly #serverErrors = signal<FieldErrors>({})
+  /** Until it is submitted, a new row shows no errors about fields that are still to be filled in. */
   readonly #wasSubmitted = signal(false)
   /** The body of the last successful write. */
   #sent: Row = {}
@@ -125,7 +129,7 @@ export class Draft {
         continue
       }
       const before = this.#baseOf(field)
-      // The same number of seconds is a later end.
+      // Re-entering the same TTL extends the expiry, so it counts as a change.
       const isRenewed = field === ttlField && before !== null
       if (!entry || (!isRenewed && 'text' in entry && entry.text === this.#format(field, before))) continue
       try {
@@ -143,10 +147,10 @@ export class Draft {
 
   readonly errors = computed((): FieldErrors => {
     const showsAll = this.stored.value !== undefined || this.#wasSubmitted.value
-    const refused = Object.entries(this.#refused.value).filter(
+    const serverErrors = Object.entries(this.#serverErrors.value).filter(
       ([path]) => showsAll || path in this.entries.value,
     )
-    return { ...Object.fromEntries(refused), ...this.#parsed.value.errors }
+    return { ...Object.fromEntries(serverErrors), ...this.#parsed.value.errors }
   })
 
   /** By path. */
@@ -178,12 +182,12 @@ export class Draft {
     }
   }
 
-  /** As the form shows it, which may not be stored yet. */
+  /** Whether the row is disabled in the form, which may not be saved yet. */
   get isDisabled(): boolean {
     return this.fields.some((field) => field.path === 'enabled' && this.valueOf(field) === false)
   }
 
-  /** Of a route or a plugin, as the form shows them. */
+  /** The protocols of a route or a plugin, as currently shown in the form. */
   get protocols(): readonly Json[] {
     return this.fields
       .filter(({ path }) => path === 'protocols')
@@ -202,8 +206,8 @@ export class Draft {
         valueAt(next, field.path),
       ]
       const wasSent = field.path in this.#sent
-      const hasRunDown = field === ttlField && !wasSent && value !== null && Number(value) < Number(old)
-      if (isSame(old, value) || hasRunDown) return []
+      const isTtlCountdown = field === ttlField && !wasSent && value !== null && Number(value) < Number(old)
+      if (isSame(old, value) || isTtlCountdown) return []
       // The author of a new credential needs the secret that the gateway has generated.
       const isShown = !before && !wasSent && this.kind.secrets?.includes(field.path)
       return maskedDifference(isShown ? { ...field, encrypted: false } : field, before && old, value)
@@ -239,16 +243,16 @@ export class Draft {
     const field = this.fields.find((one) => one.path === path)
     const kept = field && 'text' in entry ? { notation: this.notationOf(field), ...entry } : entry
     const movesPort =
-      this.kind.entity === 'services' && path === 'protocol' && this.#valueAt('port') === this.#usualPort
+      this.kind.entity === 'services' && path === 'protocol' && this.#valueAt('port') === this.#defaultPort
     this.entries.value = { ...this.entries.value, [path]: kept }
-    if (movesPort && this.#usualPort) this.set('port', { text: String(this.#usualPort) })
+    if (movesPort && this.#defaultPort) this.set('port', { text: String(this.#defaultPort) })
     this.#cancelCheck?.()
     this.#cancelCheck = after(checkDelayMs, () => void this.check().catch(() => undefined))
   }
 
   /** The port of a service follows its protocol, unless the user has chosen another port. */
-  get #usualPort(): number | undefined {
-    return usualPorts[String(this.#valueAt('protocol'))]
+  get #defaultPort(): number | undefined {
+    return defaultPorts[String(this.#valueAt('protocol'))]
   }
 
   #valueAt(path: string): Json {
@@ -261,13 +265,13 @@ export class Draft {
     batch(() => {
       this.acceptConflict()
       this.entries.value = {}
-      this.#refused.value = {}
+      this.#serverErrors.value = {}
       this.#wasSubmitted.value = false
     })
   }
 
   acceptConflict(): void {
-    // What was typed and undone would count as a change of the newer version.
+    // Drop input that was typed and then reverted, or it would count as a change to the newer version.
     const { changed, errors } = this.#parsed.value
     const entries = Object.entries(this.entries.value).filter(([path]) => changed.has(path) || path in errors)
     this.entries.value = Object.fromEntries(entries)
@@ -275,7 +279,7 @@ export class Draft {
     this.conflict.value = undefined
   }
 
-  /** Follows changes by others as long as nothing was typed. */
+  /** Reloads the row to pick up changes by others, unless the form has been edited. */
   async refresh(): Promise<void> {
     const before = this.stored.peek()
     if (!before || this.isChanged) return
@@ -289,7 +293,7 @@ export class Draft {
    * Resolves to true, and sets `conflict`, if someone else has changed the row.
    * @throws {RequestFailed}
    */
-  async isOutdated(): Promise<boolean> {
+  async isStale(): Promise<boolean> {
     const before = this.stored.peek()
     const version = before && (await readVersion(this.kind, this.path))
     if (version?.tag !== before?.tag) this.conflict.value = version
@@ -315,14 +319,14 @@ export class Draft {
       .filter((field) => field !== ttlField)
       .filter((field) => this.#parsed.value.changed.has(field.path) || this.#isStored(field))
       .map((field) =>
-        this.#written(
+        this.#pathAndValueToWrite(
           field,
-          field.type === 'foreign' ? this.valueOf(field) && someReference : this.valueOf(field),
+          field.type === 'foreign' ? this.valueOf(field) && placeholderReference : this.valueOf(field),
         ),
       )
     const fixed = {
       ...this.#fixedName,
-      ...(this.kind.owner && { [this.kind.owner]: someReference }),
+      ...(this.kind.owner && { [this.kind.owner]: placeholderReference }),
     }
     const body = { ...rowOf(values), ...fixed }
     const errors = await request('POST', `/schemas/${this.kind.entity}/validate`, { body }).then(
@@ -330,19 +334,22 @@ export class Draft {
       (error) => this.#errorsOf(error),
     )
     if (isSubmitted) this.#wasSubmitted.value = true
-    if (entries === this.entries.peek()) this.#refused.value = errors
+    if (entries === this.entries.peek()) this.#serverErrors.value = errors
     return Object.keys({ ...errors, ...this.#parsed.value.errors }).length === 0
   }
 
   /**
    * Resolves to undefined after a conflict or errors of fields.
-   * @param given  values that take the place of those in the form
+   * @param given  values that override those in the form
    * @throws {RequestFailed} for other failures
    */
   async save(given: Row = {}): Promise<Reply<Row> | undefined> {
     const before = this.stored.peek()
     const changed = this.fields.filter(({ path }) => this.#parsed.value.changed.has(path))
-    const body = { ...rowOf(changed.map((field) => this.#written(field, this.valueOf(field)))), ...given }
+    const body = {
+      ...rowOf(changed.map((field) => this.#pathAndValueToWrite(field, this.valueOf(field)))),
+      ...given,
+    }
     try {
       const reply = before
         ? await request<Row>('PATCH', this.path, { body, headers: { 'If-Match': before.tag } })
@@ -355,7 +362,7 @@ export class Draft {
       return reply
     } catch (error) {
       if (asFailure(error).status === 412) await this.readConflict(String(before?.row.id))
-      else this.#refused.value = this.#errorsOf(error)
+      else this.#serverErrors.value = this.#errorsOf(error)
       return undefined
     }
   }
@@ -384,7 +391,10 @@ export class Draft {
   }
 
   /** An optional record whose fields are all empty is written as unset, since it may require some of them. */
-  #written({ path, optionalRecords = [] }: FormField, value: Json): readonly [path: string, value: Json] {
+  #pathAndValueToWrite(
+    { path, optionalRecords = [] }: FormField,
+    value: Json,
+  ): readonly [path: string, value: Json] {
     const isEmpty = (record: string) =>
       this.fields.every((field) => !field.optionalRecords?.includes(record) || this.valueOf(field) === null)
     return [optionalRecords.find(isEmpty) ?? path, value]
@@ -410,7 +420,7 @@ export class Draft {
       : parseText(field, entry.text, this.notationOf(field))
   }
 
-  /** @throws the failure, unless it is about the row */
+  /** @throws the request's error, unless it is a validation error or a conflict */
   #errorsOf(error: unknown): FieldErrors {
     const failure = asFailure(error)
     if (![400, 409].includes(failure.status)) throw failure

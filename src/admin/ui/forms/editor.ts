@@ -5,14 +5,17 @@ import { fieldOf, type Kind, plugins, routes } from '../kinds.ts'
 import { type Delivery, deliveryOf } from '../parts/delivery.tsx'
 import { asFailure } from '../state/admin-client.ts'
 import { readOwnPlugins } from '../state/related-rows.ts'
-import { forgetForm, returnedForm, trackForm } from '../state/typed-forms.ts'
+import { forgetForm, restoredForm, trackForm } from '../state/typed-forms.ts'
 import type { Difference } from '../words/differences.ts'
 import { parseWarnings } from '../words/warnings.ts'
 import { Draft, type TypedDraft } from './draft.ts'
 import { isStreamRoute } from './field-choice.ts'
 
 export interface Saved {
-  /** Of the last write: a node that has it has the ones before, too. Its warnings are those of all writes. */
+  /**
+   * The delivery status of the last write; a node that has applied it has applied the earlier ones too. Its
+   * warnings are those of all writes.
+   */
   readonly delivery: Delivery
   /** Called while the page renders, so names that are read later appear. */
   readonly differences: () => readonly Difference[]
@@ -31,7 +34,9 @@ interface TypedForm {
   readonly chosenPlugin: string
 }
 
-/** By URL. They outlast a visit to another view, so that no typing is lost. */
+/**
+ * Editors with unsaved changes, by URL. They survive navigation to another view, so that no input is lost.
+ */
 const unsaved = new Map<string, Editor>()
 
 const unfinishedDomain = '.unfinished.invalid'
@@ -44,7 +49,10 @@ export class Editor {
   readonly plugins = signal<ReadonlyMap<string, Draft>>(new Map())
   /** The plugin that is chosen in the list, but has no draft yet. A save adds it, since the form shows it. */
   readonly chosenPlugin = signal('')
-  /** Each row is a write of its own, and they stay here if a later one is refused. The newest comes first. */
+  /**
+   * The completed writes of the current save, newest first. Each row is written separately, so these remain
+   * if a later write is rejected.
+   */
   readonly #writes = signal<ReadonlyMap<Draft, Write>>(new Map())
 
   constructor(main: Draft) {
@@ -62,7 +70,7 @@ export class Editor {
    * @throws {RequestFailed}
    */
   static async restore(url: string, kind: Kind, list: string): Promise<Editor | undefined> {
-    const typed = returnedForm<TypedForm>(url)
+    const typed = restoredForm<TypedForm>(url)
     if (!typed) return undefined
     const editor = new Editor(await Draft.restore(kind, list, typed.main))
     for (const plugin of typed.plugins) {
@@ -76,7 +84,7 @@ export class Editor {
     return editor
   }
 
-  /** Keeps the typing for as long as the form is open. The returned function closes it. */
+  /** Tracks the form's input for as long as it is open. Call the returned function when it closes. */
   show(url: string): () => void {
     trackForm(url, () => (this.isChanged ? this.#typed : undefined))
     return () => (this.isChanged ? unsaved.set(url, this) : forgetForm(url))
@@ -103,7 +111,7 @@ export class Editor {
     )
   }
 
-  /** What was saved before another row was refused. */
+  /** The changes that were saved before another row was rejected. */
   get savedSoFar(): readonly Difference[] {
     return this.#differencesIn(this.#writes.value)
   }
@@ -159,20 +167,21 @@ export class Editor {
 
   /** Returns what a save would change in one of the drafts. */
   differencesOf(draft: Draft): readonly Difference[] {
-    return this.#named(draft, [...draft.differences.value.values()], !draft.stored.value)
+    return this.#withPluginLabels(draft, [...draft.differences.value.values()], !draft.stored.value)
   }
 
   async #check(): Promise<boolean> {
     const drafts = this.pending
     if ((await Promise.all(drafts.map((draft) => draft.check(true)))).includes(false)) return false
-    // A single write finds its conflict by itself.
+    // A single write detects a conflict itself, through If-Match.
     const hasConflict = (draft: Draft) =>
-      draft.stored.peek() ? drafts.length > 1 && draft.isOutdated() : this.#isStoredAlready(draft)
+      draft.stored.peek() ? drafts.length > 1 && draft.isStale() : this.#isStoredAlready(draft)
     return !(await Promise.all(drafts.map(hasConflict))).includes(true)
   }
 
   /**
-   * Sets the conflict of a new plugin that someone else has stored meanwhile, or a write that got no answer.
+   * Marks a new plugin as conflicting if it already exists, because someone else created it or an earlier
+   * write succeeded without a response.
    */
   async #isStoredAlready(draft: Draft): Promise<boolean> {
     const owner = this.main.stored.peek()?.row
@@ -183,8 +192,8 @@ export class Editor {
   }
 
   /**
-   * A save can end after any write. So guards come before the row takes more requests, and go only after all
-   * else is stored.
+   * A save can fail after any write. So enabled plugins, which may protect the row, are written before the
+   * row can match more requests, and plugins are disabled only after everything else is stored.
    */
   #inSafeOrder(drafts: readonly Draft[]): readonly Draft[] {
     const plugins = drafts.filter((draft) => draft !== this.main)
@@ -198,22 +207,21 @@ export class Editor {
   }
 
   /**
-   * Stores a new row, so that its plugins can refer to it. A route would be open until they are stored too,
-   * so it begins with a condition that no client meets, and its own hosts, expression or sources remain to be
-   * saved.
-   * No request reaches a new service or consumer.
+   * Stores a new row, so that its plugins can refer to it. A route would be unprotected until its plugins are
+   * stored too, so it is created with a condition that no client matches, and its real hosts, expression or
+   * sources are saved later. A new service or consumer needs no such step, since no request reaches it yet.
    */
   async #createOwner(): Promise<boolean> {
     const { main } = this
     if (main.kind !== routes) return this.#write(main)
-    const [name, condition] = unmetCondition(main)
+    const [name, condition] = unmatchableCondition(main)
     const { [name]: own = { text: '' } } = main.entries.peek()
     const isCreated = await this.#write(main, { [name]: condition })
     if (isCreated) main.set(name, own)
     return isCreated
   }
 
-  /** @param given  values that take the place of those in the form */
+  /** @param given  values that override those in the form */
   async #write(draft: Draft, given: Row = {}): Promise<boolean> {
     const { main } = this
     const before = draft.stored.peek()?.row ?? null
@@ -233,14 +241,14 @@ export class Editor {
 
   #differencesIn(writes: ReadonlyMap<Draft, Write>): readonly Difference[] {
     return [...writes].flatMap(([draft, { before, after }]) => {
-      // It goes without saying that a new plugin refers to the row of the form.
+      // Hide the obvious reference from a new plugin to the form's own row.
       const shown = draft === this.main || before ? after : { ...after, [fieldOf(this.main.kind)]: null }
-      return this.#named(draft, draft.compare(before, shown), before === null)
+      return this.#withPluginLabels(draft, draft.compare(before, shown), before === null)
     })
   }
 
   #warningsIn(writes: ReadonlyMap<Draft, Write>): readonly string[] {
-    // A route is written after its plugins, so their warnings about it describe its former state.
+    // A route is written after its plugins, so their warnings about it describe its previous state.
     const isCurrent = (warning: string) =>
       !(this.main.kind === routes && writes.has(this.main) && warning.startsWith('route: '))
     return [...writes].flatMap(([draft, { headers }]) =>
@@ -250,7 +258,7 @@ export class Editor {
     )
   }
 
-  #named(draft: Draft, differences: readonly Difference[], isNew: boolean): readonly Difference[] {
+  #withPluginLabels(draft: Draft, differences: readonly Difference[], isNew: boolean): readonly Difference[] {
     if (draft === this.main) return differences
     const added = isNew ? [{ label: 'Plugins', removed: [], added: [String(draft.plugin)] }] : []
     return [
@@ -260,7 +268,7 @@ export class Editor {
   }
 }
 
-function unmetCondition(route: Draft): readonly [field: string, value: Json] {
+function unmatchableCondition(route: Draft): readonly [field: string, value: Json] {
   if (isStreamRoute(route)) return ['sources', [{ ip: unfinishedSource }]]
   const host = crypto.getRandomValues(new Uint32Array(4)).join('-') + unfinishedDomain
   const hasExpression = route.fields.some((field) => field.path === 'expression' && route.valueOf(field))
@@ -268,8 +276,8 @@ function unmetCondition(route: Draft): readonly [field: string, value: Json] {
 }
 
 /**
- * A logger sees connections only if it lists their protocols, and the form of a route has no control for that
- * list.
+ * A logging plugin sees TCP and TLS connections only if it lists their protocols, and the form of a route has
+ * no control for that list.
  */
 function streamProtocolsFor(plugin: Draft, owner: Draft): Row {
   const accepted = plugin.fields.find(({ path }) => path === 'protocols')?.elements?.one_of

@@ -7,7 +7,7 @@ import { type FormField, isRequired } from './form-field.ts'
 export interface FormSubject {
   readonly kind: Kind
   readonly hint?: FormHint | undefined
-  /** Of a route, as they are picked now. */
+  /** The protocols that are currently selected for a route. */
   readonly protocols?: readonly Json[]
   readonly hasExpression?: boolean
 }
@@ -24,40 +24,40 @@ export function hasEffect(subject: FormSubject, { path }: FormField): boolean {
   if (subject.hasExpression && path === 'priority') return true
   if (isStreamRoute(subject))
     return ['snis', 'preserve_host'].includes(path)
-      ? speaks(subject, /^tls/)
+      ? hasProtocol(subject, /^tls/)
       : streamRouteFields.includes(path)
-  if (['methods', 'strip_path'].includes(path)) return !speaks(subject, /^grpc/)
+  if (['methods', 'strip_path'].includes(path)) return !hasProtocol(subject, /^grpc/)
   return !['sources', 'destinations'].includes(path)
 }
 
 /**
  * Returns the fields that most people set and the required fields, in the order in which a form shows them.
  */
-export function usualFieldsOf(subject: FormSubject, fields: readonly FormField[]): readonly FormField[] {
+export function mainFieldsOf(subject: FormSubject, fields: readonly FormField[]): readonly FormField[] {
   const named = (name: string) => fields.filter(({ path }) => isWithin(path, name))
   const settings = subject.hint?.usual_fields?.flatMap(named)
   // Custom plugins in Lua can have the records that Kong's plugins share.
   const plain = named('config').filter(({ path }) => !/^config\.(redis|queue)\./.test(path))
-  const usual = usualNamesOf(subject)?.flatMap((name) =>
+  const main = mainFieldNamesOf(subject)?.flatMap((name) =>
     name === 'config' ? (settings ?? plain) : named(name),
   )
-  return [...new Set([...(usual ?? fields), ...fields.filter(isRequired)])]
+  return [...new Set([...(main ?? fields), ...fields.filter(isRequired)])]
 }
 
 function isWithin(path: string, fieldOrRecord: string): boolean {
   return `${path}.`.startsWith(`${fieldOrRecord}.`)
 }
 
-function usualNamesOf(subject: FormSubject): readonly string[] | undefined {
+function mainFieldNamesOf(subject: FormSubject): readonly string[] | undefined {
   if (subject.kind !== routes) return subject.kind.mainFields
   if (isStreamRoute(subject)) return streamRouteFields
   return subject.hasExpression ? expressionRouteFields : routes.mainFields
 }
 
 export function isStreamRoute(subject: FormSubject): boolean {
-  return speaks(subject, /^(tcp|tls|udp)/)
+  return hasProtocol(subject, /^(tcp|tls|udp)/)
 }
 
-function speaks({ protocols = [] }: FormSubject, pattern: RegExp): boolean {
+function hasProtocol({ protocols = [] }: FormSubject, pattern: RegExp): boolean {
   return protocols.some((protocol) => pattern.test(String(protocol)))
 }

@@ -1,12 +1,15 @@
-// Values as people type them: a list has a member on each line, a map a `name: value`. Other structures are
-// JSON.
+// Converts between field values and the text that users type. A list has one element per line, and a map has
+// one `name: value` per line. Other structures use JSON.
 //
-// A form stores what it shows. So a value is shown in a notation only if reading it back gives the same
+// A form stores what it shows, so a value is shown in a notation only if parsing that text gives the same
 // value.
 import { isObject, type Json } from '../../../base/json.ts'
 import type { FieldSchema, FormField } from './form-field.ts'
 
-/** With `boxes`, each member of a list or map has a control of its own. The other notations are one text. */
+/**
+ * With `boxes`, each member of a list or map has a control of its own. The other notations use a single text
+ * input.
+ */
 export type Notation = 'line' | 'block' | 'list' | 'addresses' | 'map' | 'boxes' | 'json'
 
 /** A member of a map, or of a list, where it has no name. */
@@ -21,16 +24,17 @@ export class TextInvalid extends Error {}
 const commaLists = /(^|\.)(hosts|snis|tags|methods|ca_certificates|scopes|\w*_names)$/
 
 /**
- * These lists have the names of headers, but in a custom plugin they can have lines such as `Accept: a, b`.
+ * These lists hold header names, but in a custom plugin they can hold entire header lines such as `Accept: a,
+ * b`.
  */
 const headerLists = /_headers$/
 
-/** Returns the simplest notation that keeps the value. JSON keeps every value. */
+/** Returns the simplest notation that preserves the value. JSON preserves every value. */
 export function notationOf(field: FormField, value: Json): Notation {
   // Booleans and references have controls of their own.
   if (field.type === 'boolean' || field.type === 'foreign') return 'line'
   const isEmpty = ['null', '""', '[]', '{}'].includes(JSON.stringify(value))
-  return notationsOf(field).find((notation) => isEmpty || keeps(notation, field, value)) ?? 'json'
+  return notationsOf(field).find((notation) => isEmpty || roundTrips(notation, field, value)) ?? 'json'
 }
 
 function notationsOf({ type, elements, values, hasCode, hasLines }: FormField): readonly Notation[] {
@@ -44,7 +48,7 @@ function notationsOf({ type, elements, values, hasCode, hasLines }: FormField): 
   return hasLines ? ['block'] : ['line', 'block']
 }
 
-function keeps(notation: Notation, field: FormField, value: Json): boolean {
+function roundTrips(notation: Notation, field: FormField, value: Json): boolean {
   try {
     return JSON.stringify(readBack(notation, field, value)) === JSON.stringify(value)
   } catch (error) {
@@ -53,7 +57,10 @@ function keeps(notation: Notation, field: FormField, value: Json): boolean {
   }
 }
 
-/** Browsers drop the line ends in a control of one line, and write all others as `\n`. */
+/**
+ * Simulates a round trip through the form. Browsers drop line breaks in a single-line input, and normalize
+ * all others to LF.
+ */
 function readBack(notation: Notation, field: FormField, value: Json): Json {
   const inLine = (text: string) => text.replace(/[\r\n]/g, '')
   const inBlock = (text: string) => withLineEndsOf(text, text.replace(/\r\n?/g, '\n'))
@@ -66,7 +73,7 @@ function readBack(notation: Notation, field: FormField, value: Json): Json {
   return parseText(field, notation === 'line' ? inLine(text) : inBlock(text), notation)
 }
 
-/** Gives a text from a control the line ends of Windows again, if the control was filled with these. */
+/** Restores Windows line endings in typed text, if the control was filled with them. */
 export function withLineEndsOf(before: string, typed: string): string {
   return before.includes('\r\n') ? typed.replaceAll('\n', '\r\n') : typed
 }
@@ -99,7 +106,7 @@ export function boxesOf(value: Json): readonly Box[] {
 }
 
 /**
- * Leaves it to the Admin API to refuse values of a wrong type.
+ * Leaves it to the Admin API to reject values of a wrong type.
  * @throws {TextInvalid}
  */
 export function parseText(field: FormField, text: string, notation: Notation): Json {
@@ -117,7 +124,7 @@ export function parseText(field: FormField, text: string, notation: Notation): J
     case 'json':
       return parseJson(text)
     case 'line':
-      // Blanks may be part of a secret, but no client could send them around an API key.
+      // Leading and trailing spaces may be part of a secret, but no client could send them around an API key.
       return parseScalar(field, field.encrypted && field.path !== 'key' ? text : text.trim())
     default:
       return text
@@ -153,7 +160,7 @@ function parseScalar(field: FieldSchema | undefined, text: string): Json {
 }
 
 /**
- * Refuses a whole number that would be stored with other digits.
+ * Rejects an integer that is too large to be stored exactly.
  * @throws {TextInvalid}
  */
 function parseNumber(text: string): number {

@@ -11,9 +11,9 @@ import { DocumentChooser } from './document-chooser.tsx'
 import type { Draft } from './draft.ts'
 import { formatValue, type Notation, notationOf, withLineEndsOf } from './field-text.ts'
 import { type FormField, isRequired } from './form-field.ts'
-import { AuthorityPicks, choicesOf, Picks } from './picks.tsx'
+import { CaCertificatePicks, choicesOf, Picks } from './picks.tsx'
 import { Reference } from './reference.tsx'
-import { listsAuthorities } from './reference-text.ts'
+import { isCaCertificateList } from './reference-text.ts'
 
 const hints: Readonly<Record<string, string>> = {
   list: 'One per line.',
@@ -23,7 +23,7 @@ const hints: Readonly<Record<string, string>> = {
 }
 
 interface RowProps extends FieldProps {
-  /** Within a plugin of another row's form, which shows the differences itself. */
+  /** True for a plugin's field inside another row's form, which shows the differences itself. */
   readonly isInner: boolean
   /** The field before it has the same description. */
   readonly repeatsHelp: boolean
@@ -35,7 +35,7 @@ export function Field({ draft, field, isInner, repeatsHelp }: RowProps) {
   const difference = draft.differences.value.get(field.path)
   const common = { id, 'aria-describedby': `${id}-note`, 'aria-invalid': error ? true : undefined } as const
   const choices = choicesOf(draft, field)
-  const isPicked = choices !== undefined || listsAuthorities(field)
+  const isPicked = choices !== undefined || isCaCertificateList(field)
   const label = draft.labelOf(field.path)
   return (
     <div class={isInner ? undefined : 'row'}>
@@ -77,7 +77,7 @@ function Control(props: ControlProps) {
   const { draft, field, common } = props
   const value = draft.valueOf(field)
   if (field.type === 'foreign') return <Reference {...props} />
-  if (listsAuthorities(field)) return <AuthorityPicks {...props} />
+  if (isCaCertificateList(field)) return <CaCertificatePicks {...props} />
   if (field.type === 'boolean' && field.default !== undefined)
     return (
       <input
@@ -155,15 +155,18 @@ function splitUrl(draft: Draft, text: string): void {
   for (const [path, part] of Object.entries(parts)) draft.set(path, { text: part })
 }
 
-/** @param notation  undefined if the value is not typed */
+/** @param notation  undefined if the value is picked instead of typed */
 function Help({ field, notation }: { readonly field: FormField; readonly notation: Notation | undefined }) {
   const { default: value = null } = field
-  const ofDefault = notationOf(field, value)
-  const usual = ofDefault === 'json' ? '' : formatValue(field, value, ofDefault).replaceAll('\n', ', ')
+  const defaultNotation = notationOf(field, value)
+  const defaultText =
+    defaultNotation === 'json' ? '' : formatValue(field, value, defaultNotation).replaceAll('\n', ', ')
   const sentences = [
     field.description && `${capitalized(field.description).replace(/\.$/, '')}.`,
     notation && field.elements?.type !== 'integer' && hints[notation],
-    usual && usual.length < 40 && `Default: ${{ true: 'yes', false: 'no' }[usual] ?? usual}.`,
+    defaultText &&
+      defaultText.length < 40 &&
+      `Default: ${{ true: 'yes', false: 'no' }[defaultText] ?? defaultText}.`,
   ]
   const parts = sentences
     .filter((sentence) => sentence)
@@ -175,7 +178,7 @@ function Help({ field, notation }: { readonly field: FormField; readonly notatio
 /** Offers the correction of the most common mistake: a path without its first slash. */
 function FieldError({ draft, field, error }: FieldProps & { readonly error: string }) {
   const text = draft.textOf(field)
-  const wrong =
+  const invalidPath =
     /^paths?$/.test(field.path) &&
     ['line', 'list'].includes(draft.notationOf(field)) &&
     error.includes('should start with') &&
@@ -184,9 +187,9 @@ function FieldError({ draft, field, error }: FieldProps & { readonly error: stri
   return (
     <>
       <b>× {error}</b>{' '}
-      {wrong && (
+      {invalidPath && (
         <button type="button" class="plain" onClick={correct}>
-          Change to /{wrong[1]}
+          Change to /{invalidPath[1]}
         </button>
       )}
     </>

@@ -7,7 +7,7 @@ import { isSame } from '../words/differences.ts'
 import { counted } from '../words/numbers.ts'
 import type { Draft } from './draft.ts'
 import { Field } from './field.tsx'
-import { hasEffect, usualFieldsOf } from './field-choice.ts'
+import { hasEffect, mainFieldsOf } from './field-choice.ts'
 import { type FormField, valueAt } from './form-field.ts'
 import { ManualLink } from './manual-link.tsx'
 import { ShownField } from './shown-field.tsx'
@@ -18,7 +18,7 @@ export function Fields({ draft, isInner = false }: { readonly draft: Draft; read
   const { main, others } = arrange(draft, isInner)
   const needsOthers = others.some((field) => isTouched(draft, field))
   if (needsOthers && !isOpened) setOpened(true)
-  const whole = draft.errors.value['']
+  const rowError = draft.errors.value['']
   const FieldRow = canWriteKind(draft.kind) ? Field : ShownField
   return (
     <>
@@ -39,9 +39,9 @@ export function Fields({ draft, isInner = false }: { readonly draft: Draft; read
         )}
         <ManualLink draft={draft} />
       </p>
-      {whole && (
+      {rowError && (
         <p class="more note fail" tabIndex={-1} data-invalid>
-          <b>× {whole}</b>
+          <b>× {rowError}</b>
         </p>
       )}
     </>
@@ -57,8 +57,8 @@ function arrange(draft: Draft, isInner: boolean): Record<'main' | 'others', read
     .filter(({ path }) => !isInner || /^(config\.|enabled$)/.test(path))
     .filter((field) => hasEffect(subject, field) || isTouched(draft, field))
   const configured = row ? all.filter((field) => isConfigured(row, field)) : []
-  const usual = isInner && configured.length > 0 ? [] : usualFieldsOf(subject, all)
-  const main = [...new Set([...usual, ...configured])]
+  const commonFields = isInner && configured.length > 0 ? [] : mainFieldsOf(subject, all)
+  const main = [...new Set([...commonFields, ...configured])]
   return { main, others: all.filter((field) => !main.includes(field)) }
 }
 

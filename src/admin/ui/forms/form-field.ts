@@ -22,19 +22,19 @@ export interface FieldSchema {
 }
 
 export interface FormField extends FieldSchema {
-  /** With dots between records. */
+  /** The dot-separated path, such as `config.redis.host`. */
   readonly path: string
-  /** Default: made from the path. */
+  /** Default: derived from the path. */
   readonly label?: string | undefined
   /** True for a list or map whose members are code. */
   readonly hasCode?: boolean
-  /** True for a text that usually has several lines. */
+  /** True for a string that usually has several lines. */
   readonly hasLines?: boolean
   /** The paths of the records around the field that can be unset, the outermost first. */
   readonly optionalRecords?: readonly string[]
 }
 
-/** The Admin API takes it with a write and returns the time that is left, but no schema has it. */
+/** `ttl` is in no schema, but the Admin API accepts it in a write and returns the remaining time. */
 export const ttlField: FormField = {
   path: 'ttl',
   type: 'integer',
@@ -43,7 +43,7 @@ export const ttlField: FormField = {
 }
 
 /**
- * @param documents  of the entity, and then of the plugin
+ * @param documents  the entity's schema, followed by the plugin's
  * @param owner      the field that refers to the row which this one belongs to
  */
 export function formFieldsOf(
@@ -65,15 +65,18 @@ export function formFieldsOf(
   return [...all.filter(({ path }) => path !== 'tags'), ...all.filter(({ path }) => path === 'tags')]
 }
 
-/** The documents are those of Kong (kong/plugins/pre-function/_schema.lua), which have no mark for code. */
+/**
+ * Code fields are recognized by name, since Kong's schemas (kong/plugins/pre-function/_schema.lua) do not
+ * mark them.
+ */
 function hasCode({ path }: FormField, plugin = ''): boolean {
   const hasSnippets = ['pre-function', 'post-function'].includes(plugin) && path.startsWith('config.')
   return hasSnippets || path === 'config.custom_fields_by_lua'
 }
 
 /**
- * An API key is called `key`, too. It gets one line, since no client could send a line end that was pasted
- * with it.
+ * Whether a field needs a multi-line input. `key` does only for a certificate: an API key gets a single line,
+ * since no client could send a line break that was pasted with it.
  */
 function hasLines({ path }: FormField, isOfCertificate: boolean): boolean {
   const paths = ['cert', 'cert_alt', 'key_alt', 'rsa_public_key', 'jwk', 'config.body', 'expression']
@@ -90,12 +93,12 @@ function flatten(path: string, field: FieldSchema, help?: string): FormField[] {
   if (field.type !== 'record')
     return [{ ...field, path, encrypted: holdsSecret(field), ...(description && { description }) }]
   const members = membersOf(field).flatMap(([name, inner]) => {
-    const usual = inner.default ?? (isObject(field.default) ? field.default[name] : undefined)
+    const defaultValue = inner.default ?? (isObject(field.default) ? field.default[name] : undefined)
     return flatten(
       `${path}.${name}`,
       {
         ...inner,
-        ...(usual !== undefined && { default: usual }),
+        ...(defaultValue !== undefined && { default: defaultValue }),
         ...(field.encrypted && { encrypted: true }),
       },
       description,
@@ -106,8 +109,8 @@ function flatten(path: string, field: FieldSchema, help?: string): FormField[] {
 }
 
 /**
- * Kong's only mark on a map of headers, which often has `Authorization`, is that its values can come from a
- * vault.
+ * Kong does not mark maps of headers, which often contain `Authorization`, as secret. The only hint is that
+ * their values can come from a vault.
  */
 function holdsSecret(field: FieldSchema | undefined): boolean {
   if (!field) return false
@@ -120,12 +123,12 @@ function membersOf({ fields = [] }: FieldSchema): [string, FieldSchema][] {
 }
 
 /** A member of an optional record is needed only once that record is set. */
-export function isRequired({ required, auto, default: usual, optionalRecords }: FormField): boolean {
-  return required === true && !auto && usual === undefined && !optionalRecords
+export function isRequired({ required, auto, default: defaultValue, optionalRecords }: FormField): boolean {
+  return required === true && !auto && defaultValue === undefined && !optionalRecords
 }
 
 /**
- * A deprecated field overrides its successor while it has a value of its own, so a form must show it then.
+ * A deprecated field overrides its replacement while it has a value of its own, so a form must show it then.
  */
 export function isObsolete({ path, deprecation }: FormField, row: Row | null): boolean {
   return deprecation !== undefined && [null, deprecation.old_default].includes(valueAt(row, path))

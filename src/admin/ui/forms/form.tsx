@@ -39,21 +39,21 @@ export function Form(props: FormProps) {
 function EditingForm({ editor, onSaved, children }: FormProps) {
   const { isBusy, error, run } = useAction()
   const form = useRef<HTMLFormElement>(null)
-  const [refusals, setRefusals] = useState(0)
+  const [failedSaves, setFailedSaves] = useState(0)
   const focusError = () => form.current?.querySelector<HTMLElement>('[aria-invalid], [data-invalid]')?.focus()
-  useEffect(focusError, [refusals])
+  useEffect(focusError, [failedSaves])
   useUnloadWarning(editor.isChanged)
   const save = () =>
     run(async () => {
       const saved = await editor.save()
       if (saved) onSaved(saved)
-      else setRefusals(refusals + 1)
+      else setFailedSaves(failedSaves + 1)
     })
   const submit = (event: Event) => {
     event.preventDefault()
     void save()
   }
-  const wrong = editor.drafts.flatMap(wrongFields)
+  const invalidLabels = editor.drafts.flatMap(invalidFieldLabels)
   const conflicting = editor.drafts.find((draft) => draft.conflict.value)
   const savedSoFar = editor.savedSoFar.map(({ label }) => label)
   const savedNote = !isBusy && savedSoFar.length > 0 && (
@@ -79,9 +79,9 @@ function EditingForm({ editor, onSaved, children }: FormProps) {
             <div role="status">
               {savedNote}
               <ChangeNote editor={editor} />{' '}
-              {wrong.length > 0 && (
+              {invalidLabels.length > 0 && (
                 <button type="button" class="plain fail" onClick={focusError}>
-                  × {listed(wrong)} {wrong.length === 1 ? 'has an error' : 'have errors'}
+                  × {listed(invalidLabels)} {invalidLabels.length === 1 ? 'has an error' : 'have errors'}
                 </button>
               )}
               <WriteFailure error={error} />
@@ -95,7 +95,7 @@ function EditingForm({ editor, onSaved, children }: FormProps) {
               class="first"
               aria-busy={isBusy || undefined}
               aria-disabled={
-                wrong.length > 0 || (editor.pending.length === 0 && !editor.isChanged) || undefined
+                invalidLabels.length > 0 || (editor.pending.length === 0 && !editor.isChanged) || undefined
               }
             >
               Save to {counted(nodes.value.length, 'node')}
@@ -107,7 +107,7 @@ function EditingForm({ editor, onSaved, children }: FormProps) {
   )
 }
 
-function wrongFields(draft: Draft): string[] {
+function invalidFieldLabels(draft: Draft): string[] {
   return Object.keys(draft.errors.value).map((path) =>
     path === '' ? (draft.plugin ?? `The ${draft.kind.noun}`) : draft.labelOf(path),
   )
@@ -122,7 +122,7 @@ function useUnloadWarning(isNeeded: boolean): void {
   }, [isNeeded])
 }
 
-/** Returns the last change of the row itself, not of its parts. */
+/** Returns the last change of the row itself, not of its children. */
 export async function readLastChange({ entity }: Kind, { id }: Row): Promise<HistoryEntry | undefined> {
   const query = { entity, id: String(id), size: 1, rows: 1, all: 'true' }
   const { data } = await read<HistoryPage>('/history', query)

@@ -2,7 +2,7 @@
 import type { Json } from '../../../base/json.ts'
 import { caCertificates, plugins, routes } from '../kinds.ts'
 import { ForWriters } from '../parts/for-writers.tsx'
-import { Failure } from '../parts/reading.tsx'
+import { Failure } from '../parts/view-heading.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
@@ -10,17 +10,17 @@ import { href } from '../state/page-location.ts'
 import type { ControlProps } from './control-props.ts'
 import type { Draft } from './draft.ts'
 import { type FormField, valueAt } from './form-field.ts'
-import { authorityLabel } from './reference-text.ts'
+import { caCertificateLabel } from './reference-text.ts'
 
-const usualMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
+const commonMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
 
 /** Routes for `udp` are stored, but not served. */
 const servedProtocols = ['http', 'https', 'grpc', 'grpcs', 'tcp', 'tls', 'tls_passthrough']
 
 /** The largest page of the Admin API. */
-const authoritiesMax = 1000
+const maxCaCertificates = 1000
 
-/** Returns undefined unless several of some known values can be picked. */
+/** Returns the choices of a multi-select field, or undefined for any other field. */
 export function choicesOf(draft: Draft, field: FormField): readonly Json[] | undefined {
   const offered = offeredValues(draft, field)
   return offered && withStored(draft, field, offered)
@@ -29,7 +29,7 @@ export function choicesOf(draft: Draft, field: FormField): readonly Json[] | und
 /** Leaves out the values that a schema accepts only for the sake of Kong's files. */
 function offeredValues({ kind, plugin }: Draft, field: FormField): readonly Json[] | undefined {
   const accepted = field.elements?.one_of
-  if (kind === routes && field.path === 'methods') return usualMethods
+  if (kind === routes && field.path === 'methods') return commonMethods
   if ([routes, plugins].includes(kind) && field.path === 'protocols')
     return accepted && servedProtocols.filter((protocol) => accepted.includes(protocol))
   if (plugin === 'openid-connect' && field.path === 'config.auth_methods')
@@ -75,18 +75,18 @@ export function Picks({ draft, field, common, choices, labelOf = String }: Picks
   )
 }
 
-export function AuthorityPicks(props: ControlProps) {
+export function CaCertificatePicks(props: ControlProps) {
   const path = `/${caCertificates.path}`
   const { data, error } = useLoad(
-    () => read<RowList>(path, { sort: 'created_at', size: authoritiesMax }),
+    () => read<RowList>(path, { sort: 'created_at', size: maxCaCertificates }),
     [revision.value],
   )
-  // A picked authority stays after someone has deleted it, so that it can be taken out.
+  // A selected CA certificate stays listed after it is deleted, so that it can be deselected.
   const picked = (props.draft.valueOf(props.field) ?? []) as readonly Json[]
   const ids = [...(data?.data.map(({ id }) => String(id)) ?? []), ...picked]
   return (
     <>
-      <Picks {...props} choices={withStored(props.draft, props.field, ids)} labelOf={authorityLabel} />
+      <Picks {...props} choices={withStored(props.draft, props.field, ids)} labelOf={caCertificateLabel} />
       <Failure error={error} />
       <ForWriters>
         <p class="note">

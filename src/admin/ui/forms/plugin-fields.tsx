@@ -7,7 +7,7 @@ import { consumerGroups, consumers, type Kind, pathOf, plugins } from '../kinds.
 import { useAction } from '../parts/buttons.tsx'
 import { DiffLines } from '../parts/diff.tsx'
 import { ForWriters } from '../parts/for-writers.tsx'
-import { Failure } from '../parts/reading.tsx'
+import { Failure } from '../parts/view-heading.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { href } from '../state/page-location.ts'
 import { readOwnPlugins, readPluginsFor } from '../state/related-rows.ts'
@@ -37,24 +37,24 @@ export interface PluginChoices {
 export async function readPluginChoices(kind: Kind, row: Row | undefined): Promise<PluginChoices> {
   const nothing: RowList = { data: [], total: 0 }
   const service = valueAt(row ?? null, 'service.id')
-  const [offered, mine, naming, ...inherited] = await Promise.all([
+  const [offered, ownRows, referring, ...inherited] = await Promise.all([
     readOfferedPlugins(kind === consumers || kind === consumerGroups),
     row ? readOwnPlugins(kind, row) : [],
     row ? read<RowList>(`${pathOf(kind, row)}/plugins`, { search: '' }) : nothing,
     readPluginsFor({}),
     ...(service ? [readPluginsFor({ service: String(service) })] : []),
   ])
-  const own = (await inRunOrder(mine)).map(async (row) => ({
+  const own = (await inRunOrder(ownRows)).map(async (row) => ({
     row,
     summary: await summaryOf(row),
   }))
-  const isOwn = ({ id }: Row) => mine.some((plugin) => plugin.id === id)
-  const others = [...naming.data.filter((plugin) => !isOwn(plugin)), ...inherited.flat()]
+  const isOwn = ({ id }: Row) => ownRows.some((plugin) => plugin.id === id)
+  const others = [...referring.data.filter((plugin) => !isOwn(plugin)), ...inherited.flat()]
   return {
     own: await Promise.all(own),
     others: await inRunOrder(others),
     offered,
-    hasPlugins: naming.data.length > 0,
+    hasPlugins: referring.data.length > 0,
   }
 }
 
@@ -62,14 +62,14 @@ export async function readPluginChoices(kind: Kind, row: Row | undefined): Promi
 async function summaryOf(row: Row): Promise<string> {
   if (!row.enabled) return 'disabled'
   const fields = await readFields(plugins, String(row.name))
-  const settings = fields.flatMap(({ path, default: usual, encrypted, auto }) => {
+  const settings = fields.flatMap(({ path, default: defaultValue, encrypted, auto }) => {
     const value = valueAt(row, path)
-    const isShown = /^config\.\w+$/.test(path) && !encrypted && !auto && !isSame(value, usual)
-    const texts = [documentSize(path, value) ?? value]
+    const isShown = /^config\.\w+$/.test(path) && !encrypted && !auto && !isSame(value, defaultValue)
+    const values = [documentSize(path, value) ?? value]
       .flat()
       .filter((one) => typeof one !== 'object' && !String(one).includes('@'))
-    return isShown && texts.length > 0
-      ? `${path.slice('config.'.length).replaceAll('_', ' ')} ${texts.join(', ')}`
+    return isShown && values.length > 0
+      ? `${path.slice('config.'.length).replaceAll('_', ' ')} ${values.join(', ')}`
       : []
   })
   return settings.join('; ')

@@ -10,7 +10,7 @@ interface PluginGroup {
   readonly plugins: readonly OfferedPlugin[]
 }
 
-/** The order of the shipped groups. The groups of custom plugins come before them. */
+/** The order of the built-in groups. The groups of custom plugins come before them. */
 export const groupOrder: readonly string[] = [
   'Authenticate callers',
   'Allow or refuse',
@@ -25,7 +25,7 @@ export const groupOrder: readonly string[] = [
 ]
 
 export function groupPlugins(plugins: readonly OfferedPlugin[]): readonly PluginGroup[] {
-  // An older node names no groups, not even for the shipped plugins.
+  // An older node reports no groups, not even for the bundled plugins.
   const rest = plugins.some(({ group }) => group) ? 'Custom plugins' : 'All plugins'
   const titleOf = ({ group }: OfferedPlugin) => group ?? rest
   return [...new Set(plugins.map(titleOf))]

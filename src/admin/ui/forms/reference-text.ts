@@ -1,4 +1,4 @@
-// A reference to another row as people type it: a name or an id.
+// Formats and parses a reference to another row as users type it: a name or an id.
 import { isObject, type Json } from '../../../base/json.ts'
 import { caCertificates, idOf, kindOfEntity } from '../kinds.ts'
 import { nameOf } from '../state/names.ts'
@@ -17,18 +17,18 @@ export function parseReference({ reference = '' }: FormField, typed: string): Js
 }
 
 /** Schema documents declare these references as plain ids. */
-export function listsAuthorities({ path, elements }: FormField): boolean {
+export function isCaCertificateList({ path, elements }: FormField): boolean {
   return /(^|\.)ca_certificates$/.test(path) && elements?.uuid === true
 }
 
-/** Adds a part of the id, since an authority keeps its name when it gets a new certificate. */
-export function authorityLabel(id: Json): string {
+/** Adds a part of the id, since a CA keeps its name when it gets a new certificate. */
+export function caCertificateLabel(id: Json): string {
   return `${nameOf(caCertificates, id)} (${String(id).slice(0, 8)})`
 }
 
-/** Returns names in the place of references, and any other value as it is. */
+/** Replaces references with names, and returns any other value unchanged. */
 export function describeReferences(field: FormField, value: Json): Json {
-  if (listsAuthorities(field) && Array.isArray(value)) return value.map(authorityLabel)
+  if (isCaCertificateList(field) && Array.isArray(value)) return value.map(caCertificateLabel)
   const kind = kindOfEntity(field.reference ?? '')
   if (!kind || kind.owner || !isObject(value)) return value
   return isUuid(String(value.id)) ? nameOf(kind, value) : Object.values(value).join()

@@ -9,7 +9,7 @@ import type { ControlProps } from './control-props.ts'
 import { isRequired } from './form-field.ts'
 import { isUuid } from './reference-text.ts'
 
-/** Takes a name or an id, and suggests rows while one types. */
+/** Takes a name or an id, and suggests rows while the user types. */
 export function Reference({ draft, field, common }: ControlProps) {
   const [hasFocus, setFocus] = useState(false)
   const kind = kindOfEntity(field.reference ?? '')

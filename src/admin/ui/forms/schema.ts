@@ -31,7 +31,7 @@ export function readCredentialEntities(): Promise<CredentialEntityList> {
   return readOnce('/schemas/consumers/credentials')
 }
 
-/** An older node has no hints. Its forms then show all fields. */
+/** Older nodes provide no form hints. Forms then show all fields. */
 async function readHints(): Promise<Partial<FormHints>> {
   try {
     return await readOnce('/schemas/forms/hints')
@@ -47,7 +47,10 @@ export async function readHint({ entity }: Kind, plugin?: string): Promise<FormH
   return plugin ? hints.plugins?.[plugin] : hints.entities?.[entity]
 }
 
-/** Returns the plugins in alphabetical order. A plugin that finds out the consumer can't be for one. */
+/**
+ * Returns the plugins in alphabetical order. An authentication plugin identifies the consumer, so it is not
+ * offered for one.
+ */
 export async function readOfferedPlugins(isForConsumer: boolean): Promise<readonly OfferedPlugin[]> {
   const [known, hints] = await Promise.all([readPlugins(), readHints()])
   const all = Object.keys(known)

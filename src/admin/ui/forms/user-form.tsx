@@ -6,14 +6,14 @@ import { type Role, roleNames, roles } from '../../../reports/users.ts'
 import { useAction, WriteFailure } from '../parts/buttons.tsx'
 import { type Reply, type RequestFailed, request } from '../state/admin-client.ts'
 import { nodes } from '../state/cluster.ts'
-import { useTyped } from '../state/typed-forms.ts'
+import { useFormState } from '../state/typed-forms.ts'
 import { isSame } from '../words/differences.ts'
 import { capitalized, counted, duration } from '../words/numbers.ts'
 
-/** Only the fields that were touched, so that a save leaves the others to whoever changes them meanwhile. */
-type Typed = Partial<Pick<User, 'name' | 'roles' | 'enabled' | 'comment' | 'ttl'>>
+/** Only the fields that were edited, so that a save does not overwrite concurrent changes to the others. */
+type EditedFields = Partial<Pick<User, 'name' | 'roles' | 'enabled' | 'comment' | 'ttl'>>
 
-const blank = { name: '', roles: ['read-only'], enabled: true, comment: null, ttl: null } as const
+const newUserDefaults = { name: '', roles: ['read-only'], enabled: true, comment: null, ttl: null } as const
 
 const secondsOfDay = 86_400
 const lifetimesInDays = [1, 7, 30, 90, 365]
@@ -25,11 +25,11 @@ interface UserFormProps {
 }
 
 export function UserForm({ user, onSaved }: UserFormProps) {
-  const [typed, setTyped] = useTyped<Typed>(`user ${user?.id ?? 'new'}`, {})
+  const [typed, setTyped] = useFormState<EditedFields>(`user ${user?.id ?? 'new'}`, {})
   const { isBusy, error, run } = useAction()
   const sentName = useRef('')
-  const shown = { ...(user ?? blank), ...typed }
-  const set = (change: Typed) => setTyped({ ...typed, ...change })
+  const shown = { ...(user ?? newUserDefaults), ...typed }
+  const set = (change: EditedFields) => setTyped({ ...typed, ...change })
   const changes = Object.entries(typed).filter(([name, value]) => !isSame(value, user?.[name as keyof User]))
   const isIdle = user !== undefined && changes.length === 0
   const save = async () => {
@@ -177,10 +177,10 @@ function RolePicks({ picked, onChange }: RoleProps) {
 }
 
 interface ExpiryProps {
-  /** Seconds that are left. */
+  /** The seconds until the stored user expires. */
   readonly stored: number | null
-  readonly typed: Typed
-  readonly onChange: (typed: Typed) => void
+  readonly typed: EditedFields
+  readonly onChange: (typed: EditedFields) => void
 }
 
 function ExpiryField({ stored, typed: { ttl, ...others }, onChange }: ExpiryProps) {

@@ -1,30 +1,34 @@
-// When each node had a change: a line breaks at the write, and goes on when the node has it.
+// Shows how long a change took to reach each node. Each node has a horizontal line, with a gap from the write
+// until the node applied the change.
 import type { Change, MemberDetails } from '../../../reports/cluster-activity.ts'
 import { now } from '../state/clock.ts'
 import { nodes } from '../state/cluster.ts'
 import { nodeName } from '../words/node-name.ts'
-import { counted, duration, whole } from '../words/numbers.ts'
+import { counted, duration, formatInteger } from '../words/numbers.ts'
 
-/** Times have whole milliseconds, so twice a median of 1 ms is no sign of trouble. */
+/**
+ * The smallest delay above the median that counts as late. Times are rounded to milliseconds, so twice a
+ * median of 1 ms does not indicate a problem.
+ */
 const lateAfterMs = 5
 const hourMs = 3_600_000
 
 /** More lines are too many to read. */
-const linesMax = 12
+const maxLines = 12
 /** The loss of a control plane can make hundreds of nodes fail at once. */
-const troubledLinesMax = 24
+const maxProblemLines = 24
 
 export function hasChange({ name, applied }: MemberDetails, change: Change): boolean {
   return name in change.nodes || (applied ?? -1) >= change.position
 }
 
-/** True while a node that works lacks the change, so that its time is about to come. */
-export function isOnItsWay(change: Change | undefined): boolean {
+/** True while a live node has not applied a recent change, so that its arrival time is still expected. */
+export function isPropagating(change: Change | undefined): boolean {
   const isNew = change !== undefined && now.peek() - change.event.at < 5000
   return isNew && nodes.peek().some((node) => node.status === 'alive' && !hasChange(node, change))
 }
 
-/** True for more than twice the node's median of the last hour. */
+/** True if `ms` is more than twice the node's median of the last hour. */
 export function isLate(node: string, ms: number, changes: readonly Change[]): boolean {
   const recent = changes.filter(({ event }) => now.peek() - event.at < hourMs)
   const times = recent.flatMap((change) => change.nodes[node] ?? []).sort((a, b) => a - b)
@@ -38,55 +42,69 @@ export function slowestMs({ nodes }: Change): number | undefined {
   return times.length > 0 ? Math.max(...times) : undefined
 }
 
-/** Returns the nodes that have the change, but not its time: they started later, or keep only newer ones. */
+/**
+ * Returns the nodes that have applied the change but have no arrival time for it, because they started later
+ * or keep only newer times.
+ */
 export function untimedNodes(change: Change): readonly MemberDetails[] {
   return nodes.value.filter((node) => hasChange(node, change) && !(node.name in change.nodes))
 }
 
 /**
- * True if the node started after a change that others got at once. Nodes that join together miss each other's
- * joining.
+ * True if the node loaded the change at startup: it started after a change that other nodes received live.
+ * Membership changes are excluded, since nodes that join together miss each other's join events.
  */
-export function gotAtStart({ name, uptime_ms: uptime }: MemberDetails, { event, nodes }: Change): boolean {
+export function wasLoadedAtStartup(
+  { name, uptime_ms: uptime }: MemberDetails,
+  { event, nodes }: Change,
+): boolean {
   const isMissed = !(name in nodes) && Object.keys(nodes).length > 0 && event.entity !== 'nodes'
   return isMissed && uptime !== null && now.peek() - uptime > event.at
 }
 
-/** A failed node may have acknowledged changes to other nodes since it last reported to this one. */
+/**
+ * Returns how many changes a node is missing. A failed node may have acknowledged changes to other nodes
+ * since it last reported to this one, so those are subtracted.
+ */
 export function lagOf({ name, applied, lag }: MemberDetails, changes: readonly Change[]): number | null {
   const newest = changes.find((change) => name in change.nodes)?.position ?? 0
   return lag === null || applied === null ? lag : Math.max(0, lag - Math.max(0, newest - applied))
 }
 
-/** Chooses the lines of a large cluster: those with trouble, then the slowest. `rest` sums up the others. */
-export function chooseLines(change: Change | undefined, troubled: readonly MemberDetails[]) {
+/**
+ * Chooses which nodes of a large cluster get a line: those with problems, then the slowest. `rest` summarizes
+ * the others.
+ */
+export function chooseLines(change: Change | undefined, problemNodes: readonly MemberDetails[]) {
   const all = nodes.value
-  const inTrouble = new Set(troubled)
+  const hasProblem = new Set(problemNodes)
   const msOf = (node: MemberDetails) =>
-    inTrouble.has(node) ? Number.MAX_VALUE : (change?.nodes[node.name] ?? 0)
+    hasProblem.has(node) ? Number.MAX_VALUE : (change?.nodes[node.name] ?? 0)
   const others = all.toSorted((one, other) => msOf(other) - msOf(one))
-  const shown = others.splice(0, Math.max(linesMax, Math.min(troubled.length, troubledLinesMax)))
+  const shown = others.splice(0, Math.max(maxLines, Math.min(problemNodes.length, maxProblemLines)))
   const lines = all.filter((node) => shown.includes(node))
   if (!others[0]) return { lines, rest: '' }
-  const hidden = troubled.length - troubledLinesMax
+  const hidden = problemNodes.length - maxProblemLines
   const state =
-    hidden > 0 ? `${whole(hidden)} of them failed or lagging` : `all within ${duration(msOf(others[0]))}`
+    hidden > 0
+      ? `${formatInteger(hidden)} of them failed or lagging`
+      : `all within ${duration(msOf(others[0]))}`
   return { lines, rest: `And ${counted(others.length, 'more node')}, ${state}. ` }
 }
 
-interface MarkProps {
+interface ArrivalCellProps {
   readonly node: MemberDetails
   readonly change: Change
-  /** For the median. */
+  /** Recent changes, used to compute the node's median. */
   readonly changes: readonly Change[]
   readonly isLarge: boolean
-  /** The node failed after it. */
+  /** True if the node failed after this change. */
   readonly stops?: boolean
   readonly unit?: string
 }
 
 /** The cell of a node that has the change, or is expected to get it. */
-export function Mark({ node, change, changes, isLarge, stops = false, unit = '' }: MarkProps) {
+export function ArrivalCell({ node, change, changes, isLarge, stops = false, unit = '' }: ArrivalCellProps) {
   if (!hasChange(node, change))
     return (
       <td class="at waits">
@@ -102,7 +120,7 @@ export function Mark({ node, change, changes, isLarge, stops = false, unit = '' 
     late,
     stops,
     untimed: ms === undefined,
-    away: gotAtStart(node, change),
+    away: wasLoadedAtStartup(node, change),
   }
   return (
     <td
@@ -118,7 +136,7 @@ export function Mark({ node, change, changes, isLarge, stops = false, unit = '' 
       ) : (
         <span>
           {late && '! '}
-          {ms < 2000 ? `${whole(ms)}${unit}` : duration(ms)}
+          {ms < 2000 ? `${formatInteger(ms)}${unit}` : duration(ms)}
         </span>
       )}
       {stops && <i aria-hidden="true">×</i>}
@@ -145,16 +163,16 @@ export function Arrivals({ change, changes = [], isLarge = false }: ArrivalsProp
       >
         <tbody>
           {lines.map((node) => {
-            const isGone = node.status === 'failed' && lacking.includes(node)
+            const isFailedAndMissing = node.status === 'failed' && lacking.includes(node)
             return (
               <tr key={node.name}>
-                <th scope="row" class={isGone ? 'fail' : undefined}>
+                <th scope="row" class={isFailedAndMissing ? 'fail' : undefined}>
                   <b title={node.name}>{nodeName(node.name)}</b>
                 </th>
-                {isGone ? (
+                {isFailedAndMissing ? (
                   <td class="gone">× missing this change</td>
                 ) : (
-                  <Mark
+                  <ArrivalCell
                     node={node}
                     change={change}
                     changes={changes}

@@ -1,32 +1,32 @@
-// The bar above all views, and the notices about what does not answer.
+// The bar above all views, and the notices about an unreachable node or database.
 import { useRef, useState } from 'preact/hooks'
 import { rightOf, roleNames, roles } from '../../../reports/users.ts'
 import { kindOfPath, listedKinds, pluralOf } from '../kinds.ts'
-import { copyPosition, denial } from '../state/admin-client.ts'
+import { authError, copyPosition } from '../state/admin-client.ts'
 import { caller, canManageUsers } from '../state/caller.ts'
 import {
-  agreeing,
   cluster,
-  cutOffSince,
   failedNodes,
-  isDatastoreAway,
-  lateNodes,
+  inSyncCount,
+  isDatastoreUnreachable,
+  laggingNodes,
   nodes,
+  nodeUnreachableSince,
   ownNode,
   resumedNodes,
 } from '../state/cluster.ts'
 import { focusRow } from '../state/keyboard.ts'
-import { go, href, hrefWith, place } from '../state/page-location.ts'
+import { currentLocation, go, href, hrefWith } from '../state/page-location.ts'
 import { canRead } from '../state/rights.ts'
 import { rememberRequest } from '../state/typed-request.ts'
 import { parseRequest, withoutSecrets } from '../words/curl.ts'
 import { nodeName } from '../words/node-name.ts'
-import { ago, capitalized, secondOf } from '../words/numbers.ts'
+import { ago, capitalized, formatTimeWithSeconds } from '../words/numbers.ts'
 import { bareName } from '../words/user-change.ts'
-import { Time } from './reading.tsx'
+import { Time } from './view-heading.tsx'
 
 const barViews = ['cluster', 'routes', 'services', 'consumers', 'plugins', 'upstreams', 'explain', 'history']
-/** Views without a link of their own, and the link that is marked for them. */
+/** Views without a link of their own, and the link that is highlighted for them. */
 const shownAs = new Map(Object.entries({ '': 'cluster', start: 'cluster', undo: 'history' }))
 
 const curlCommand = /^\s*(explain\s+|\$ )?curl\s+(-|\S*[:/])/i
@@ -34,10 +34,10 @@ const curlCommand = /^\s*(explain\s+|\$ )?curl\s+(-|\S*[:/])/i
 const urlWithSecrets = /\?[^\s=]+=|:\/\/[^/\s]*@/
 
 export function Bar() {
-  const [, first = ''] = place.value.path.split('/')
+  const [, first = ''] = currentLocation.value.path.split('/')
   const current = shownAs.get(first) ?? first
-  const views = canManageUsers.value && !denial.value ? [...barViews, 'users'] : barViews
-  const hasNoRole = !canRead.value && !denial.value
+  const views = canManageUsers.value && !authError.value ? [...barViews, 'users'] : barViews
+  const hasNoRole = !canRead.value && !authError.value
   return (
     <header class="bar">
       <div>
@@ -56,9 +56,9 @@ export function Bar() {
           </ul>
         </nav>
         <div role="status" class="state">
-          {!denial.value && !hasNoRole && <State />}
+          {!authError.value && !hasNoRole && <State />}
         </div>
-        {!denial.value && <Caller />}
+        {!authError.value && <Caller />}
       </div>
       {!hasNoRole && (
         <div>
@@ -70,7 +70,7 @@ export function Bar() {
   )
 }
 
-/** Links to the views for which the first row has no room. */
+/** Links to the views that do not fit in the first row. */
 function MoreViews({ current }: { readonly current: string }) {
   const lists = listedKinds.filter(({ path }) => !barViews.includes(path))
   const views = [...lists.map((kind) => [kind.path, capitalized(pluralOf(kind))]), ['file', 'Apply a file']]
@@ -85,16 +85,19 @@ function MoreViews({ current }: { readonly current: string }) {
   )
 }
 
-/** Filters a list or the history; in other views, its results take the place of the content. */
+/** Filters a list or the history; in other views, its results replace the content. */
 function SearchField() {
-  const { path, query } = place.value
+  const { path, query } = currentLocation.value
   /** The view to which Esc leads back. */
   const origin = useRef(href('/'))
   const list = path.slice(1)
   const kind = kindOfPath(list)
   const scope = list === 'history' ? 'Changes' : kind && capitalized(pluralOf(kind))
   const isSearching = path === '/search'
-  /** A curl command or a URL can have credentials, so the URL gets `q` in its place. */
+  /**
+   * A pasted curl command or URL can contain credentials. So the text stays in component state, and the
+   * page's URL only gets the sanitized `q`.
+   */
   const [command, setCommand] = useState<{ readonly text: string; readonly q: string }>()
   const shown = command && command.q === query.q ? command.text : query.q
   const search = (text: string) => {
@@ -102,7 +105,7 @@ function SearchField() {
     if (curlCommand.test(text) || urlWithSecrets.test(text)) searchCommand(text)
     else if (scope) go(hrefWith({ q: text || null, before: null, change: null }), 'replace')
     else if (isSearching) go(href('/search', { q: text }), 'replace')
-    else widen(text)
+    else searchEverywhere(text)
   }
   const searchCommand = (text: string) => {
     const pasted = parseRequest(text.replace(/^\s*explain\s+/i, ''))
@@ -110,22 +113,22 @@ function SearchField() {
     const q = pasted ? `${pasted.method} ${rememberRequest(pasted)}` : rest
     setCommand({ text, q })
     if (isSearching) go(href('/search', { q }), 'replace')
-    else widen(q)
+    else searchEverywhere(q)
   }
-  const widen = (text: string) => {
+  const searchEverywhere = (text: string) => {
     origin.current = hrefWith({})
     go(href('/search', { q: text }))
   }
   const onKeyDown = (event: KeyboardEvent) => {
     if (event.key === 'Escape' && isSearching) go(origin.current, 'replace')
     else if (event.key === 'ArrowDown') focusRow(1)
-    else if (event.key === 'Backspace' && scope && !query.q && !event.repeat) widen('')
+    else if (event.key === 'Backspace' && scope && !query.q && !event.repeat) searchEverywhere('')
     else return
     event.preventDefault()
   }
   const open = (event: Event) => {
     event.preventDefault()
-    // The results may be outdated. `open` makes the view open its first result once the search has ended.
+    // The results may be stale. `open` makes the view open its first result once the search has ended.
     if (isSearching) go(hrefWith({ open: true }), 'replace')
     else focusRow(1)
   }
@@ -171,9 +174,9 @@ function Caller() {
 }
 
 function State() {
-  const since = cutOffSince.value
-  const hasWarning = lateNodes.value.length > 0 || resumedNodes.value.length > 0
-  const count = `${agreeing.value} of ${nodes.value.length}`
+  const since = nodeUnreachableSince.value
+  const hasWarning = laggingNodes.value.length > 0 || resumedNodes.value.length > 0
+  const count = `${inSyncCount.value} of ${nodes.value.length}`
   const agree = ` ${nodes.value.length === 1 ? 'node' : 'nodes'} in sync`
   const link = (tone: string, first: string, rest: string) => (
     <a class={tone} href={href('/cluster')}>
@@ -181,14 +184,14 @@ function State() {
       <span class="wide">{rest}</span>
     </a>
   )
-  if (since !== undefined) return link('warn', '! No response', ` since ${secondOf(since)}`)
+  if (since !== undefined) return link('warn', '! No response', ` since ${formatTimeWithSeconds(since)}`)
   if (!cluster.value) return null
   if (failedNodes.value.length > 0) return link('fail', `× ${count}`, agree)
   return hasWarning ? link('warn', `! ${count}`, agree) : link('soft', count, agree)
 }
 
 export function Notices() {
-  const since = cutOffSince.value
+  const since = nodeUnreachableSince.value
   const others = nodes.value.filter(
     (node) => node !== ownNode.value && node.status === 'alive' && node.admin_url,
   )
@@ -207,7 +210,7 @@ export function Notices() {
         </p>
       </div>
     )
-  if (!isDatastoreAway.value && copyPosition.value === undefined) return null
+  if (!isDatastoreUnreachable.value && copyPosition.value === undefined) return null
   return (
     <div class="notice" role="alert">
       <h2 class="fail">× Postgres is unreachable.</h2>

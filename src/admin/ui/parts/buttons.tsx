@@ -1,4 +1,4 @@
-// Buttons that do more than one step.
+// Buttons with state: async actions, confirmation prompts and copying.
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { asFailure, type RequestFailed } from '../state/admin-client.ts'
@@ -19,7 +19,7 @@ export function useAction() {
   return { ...state, run }
 }
 
-/** The error of a write. Without an answer, no one knows whether it took place. */
+/** Shows the error of a write. Without a response, it is unknown whether the write was saved. */
 export function WriteFailure({ error }: { readonly error: RequestFailed | undefined }) {
   if (!error) return null
   const unknown = 'The node did not respond, so the change may or may not have been saved. Check the history'
@@ -30,19 +30,19 @@ export function WriteFailure({ error }: { readonly error: RequestFailed | undefi
   )
 }
 
-interface EndButtonProps {
+interface ConfirmButtonProps {
   readonly label: string
-  /** On the button that confirms. */
+  /** The label of the confirming button. */
   readonly verb: string
-  /** The question, with what will happen. */
+  /** The confirmation prompt, which describes what will happen. */
   readonly children: ComponentChildren
-  readonly startsAsking?: boolean
+  readonly startsConfirming?: boolean
   readonly act: () => Promise<void>
 }
 
-/** Turns into a question in its place. */
-export function EndButton({ label, verb, children, startsAsking = false, act }: EndButtonProps) {
-  const [step, setStep] = useState<'idle' | 'asking' | 'kept'>(startsAsking ? 'asking' : 'idle')
+/** A button for a destructive action. When clicked, it is replaced by an inline confirmation prompt. */
+export function ConfirmButton({ label, verb, children, startsConfirming = false, act }: ConfirmButtonProps) {
+  const [step, setStep] = useState<'idle' | 'asking' | 'kept'>(startsConfirming ? 'asking' : 'idle')
   const { isBusy, error, run } = useAction()
   const focused = useRef<HTMLButtonElement>(null)
   useEffect(() => {

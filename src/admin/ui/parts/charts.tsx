@@ -2,7 +2,7 @@
 import type { Traffic, TrafficMinute } from '../../../reports/cluster-activity.ts'
 import { hasManyErrors } from '../../../reports/traffic-terms.ts'
 import { now } from '../state/clock.ts'
-import { amount, minuteOf } from '../words/numbers.ts'
+import { formatAmount, formatTime } from '../words/numbers.ts'
 
 const hourMs = 3_600_000
 /** The axis begins with the data, but two samples should not look like an hour. */
@@ -10,17 +10,17 @@ const spanMinMs = 5 * 60_000
 const [width, height] = [300, 60]
 
 interface ChartsProps {
-  /** Undefined while it loads; the charts keep their room. */
+  /** Undefined while it loads; the charts keep their space in the layout. */
   readonly traffic: Traffic | undefined
   /** Times that get a dashed line. */
   readonly marks?: readonly number[]
 }
 
 export function Charts({ traffic, marks = [] }: ChartsProps) {
-  const { recent, minutes = [], gateway_p99_ms: ownMs } = traffic ?? {}
+  const { recent, minutes = [], gateway_p99_ms: gatewayMs } = traffic ?? {}
   const errorShare = ({ errors, requests }: Pick<TrafficMinute, 'errors' | 'requests'>) =>
     requests > 0 ? (100 * errors) / requests : null
-  // The first seconds of a minute say little about it.
+  // The first seconds of a minute are not representative of it.
   const common = { minutes: minutes.filter(({ seconds }) => seconds >= 3 || minutes.length === 1), marks }
   return (
     <div class="charts">
@@ -39,7 +39,7 @@ export function Charts({ traffic, marks = [] }: ChartsProps) {
         unit=" ms"
         value={recent?.p99_ms}
         read={({ p99_ms }) => p99_ms}
-        note={ownMs == null ? '' : `${amount(ownMs)} ms in Troop`}
+        note={gatewayMs == null ? '' : `${formatAmount(gatewayMs)} ms in Troop`}
       />
     </div>
   )
@@ -74,12 +74,12 @@ function Chart({ name, unit, value, note, isWrong, minutes, read, marks }: Chart
     // A minute without neighbours is a dot.
     return values[i - 1] == null ? `M${x(at)} ${y(one)}h0` : `L${x(at)} ${y(one)}`
   })
-  const limit = values.some((one) => one !== null) ? `peak ${amount(highest)}${unit}` : 'no data'
+  const limit = values.some((one) => one !== null) ? `peak ${formatAmount(highest)}${unit}` : 'no data'
   return (
     <figure>
       <figcaption class={isWrong ? 'fail' : undefined}>
         {isWrong && '× '}
-        {name} <b>{value == null ? <span class="soft">none</span> : amount(value)}</b>
+        {name} <b>{value == null ? <span class="soft">none</span> : formatAmount(value)}</b>
         {value != null && unit} <span class="soft old">{note}</span>
       </figcaption>
       <svg
@@ -99,9 +99,9 @@ function Chart({ name, unit, value, note, isWrong, minutes, read, marks }: Chart
         />
       </svg>
       <div class="scale">
-        <span>{minuteOf(end - spanMs)}</span>
+        <span>{formatTime(end - spanMs)}</span>
         <span>{limit}</span>
-        <span>{minuteOf(end)}</span>
+        <span>{formatTime(end)}</span>
       </div>
     </figure>
   )

@@ -1,4 +1,5 @@
-// The response to a write: which nodes have it, as its headers say, and after how many ms.
+// Shows the outcome of a write: which nodes have applied it, according to the response headers, and how long
+// that took.
 import type { ComponentChildren } from 'preact'
 import type { Change, ChangeList } from '../../../reports/cluster-activity.ts'
 import { read } from '../state/admin-client.ts'
@@ -8,7 +9,7 @@ import { nodeName } from '../words/node-name.ts'
 import { counted, duration, listed } from '../words/numbers.ts'
 import { parseWarnings } from '../words/warnings.ts'
 import { Arrivals, slowestMs } from './arrivals.tsx'
-import { Reading } from './reading.tsx'
+import { ViewHeading } from './view-heading.tsx'
 
 export interface Delivery {
   readonly position: number
@@ -46,13 +47,13 @@ export function Delivered({
 }) {
   const { position, applied, of, lagging, warnings, change } = delivery
   const ms = change && slowestMs(change)
-  const reach = `Applied on ${applied} of ${counted(of, 'node')}${ms === undefined ? '' : ` in ${duration(ms)}`}`
+  const appliedSummary = `Applied on ${applied} of ${counted(of, 'node')}${ms === undefined ? '' : ` in ${duration(ms)}`}`
   // The header lacks some names if very many nodes lag.
   const names = listed(lagging.map(nodeName), 3, of - applied)
   const isOne = lagging.length === 1
-  const lack = (
+  const laggingSummary = (
     <>
-      {reach}. <br />
+      {appliedSummary}. <br />
       <span class="fail">
         {names} {isOne ? 'is' : 'are'} missing this change.
       </span>
@@ -60,11 +61,11 @@ export function Delivered({
   )
   return (
     <>
-      <Reading sentence={lagging.length > 0 ? lack : reach}>
+      <ViewHeading headline={lagging.length > 0 ? laggingSummary : appliedSummary}>
         {children} as <a href={href('/history', { change: position })}>change {position}</a>.{' '}
         {lagging.length > 0 && `${names} will catch up as soon as ${isOne ? 'it responds' : 'they respond'}.`}
         {applied === of && warnings.length === 0 && 'It applies to every request from now on.'}
-      </Reading>
+      </ViewHeading>
       {warnings.length > 0 && (
         <div class="notice" role="alert">
           <h2 class="warn">! Saved with {counted(warnings.length, 'warning')}</h2>

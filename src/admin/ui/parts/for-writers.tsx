@@ -1,10 +1,10 @@
-// Shows links and buttons that change something, unless the token may not.
+// Renders links and buttons that change something only if the token has write permission.
 import type { ComponentChildren } from 'preact'
 import type { Kind } from '../kinds.ts'
 import { canWriteKind } from '../state/rights.ts'
 
 interface ForWritersProps {
-  /** Of the rows that would change. Default: any. */
+  /** The kind of the rows that would change. Default: any. */
   readonly kind?: Kind
   readonly children: ComponentChildren
 }

@@ -2,8 +2,8 @@
 import type { Row } from '../../../base/json.ts'
 import { type Kind, pathOf } from '../kinds.ts'
 import { href } from '../state/page-location.ts'
-import { momentOf } from '../words/numbers.ts'
-import { Time } from './reading.tsx'
+import { formatTimeOrDay } from '../words/numbers.ts'
+import { Time } from './view-heading.tsx'
 
 interface OwnedRowProps {
   readonly kind: Kind
@@ -19,7 +19,7 @@ export function OwnedRow({ kind, row, name, noun = kind.noun }: OwnedRowProps) {
         <span class="soft">{noun}</span>
         <b>{name}</b>
         <span class="soft wide">
-          <Time at={Number(row.created_at) * 1000} format={momentOf} />
+          <Time at={Number(row.created_at) * 1000} format={formatTimeOrDay} />
         </span>
       </a>
     </li>

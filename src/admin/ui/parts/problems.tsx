@@ -3,7 +3,7 @@ import type { ProblemList } from '../../../reports/cluster-activity.ts'
 import { kindOfEntity, nounOfEntity } from '../kinds.ts'
 import { read } from '../state/admin-client.ts'
 import { nodes, revision } from '../state/cluster.ts'
-import { live, useLoad } from '../state/loading.ts'
+import { keepPolling, useLoad } from '../state/loading.ts'
 import { labelOf } from '../words/differences.ts'
 import { nodeName } from '../words/node-name.ts'
 import { capitalized, listed } from '../words/numbers.ts'
@@ -18,15 +18,15 @@ export function nounOf({ entity }: Problem): string {
   return kindOfEntity(entity)?.noun ?? nounOfEntity(entity)
 }
 
-/** Names the nodes that report the problem, unless all nodes do. */
+/** Describes a problem, and lists the nodes that report it unless all of them do. */
 export function describeProblem({ field, reason, nodes: reporting }: Problem): string {
   const where = reporting.length < nodes.value.length ? ` (on ${listed(reporting.map(nodeName))})` : ''
   return `${field === null ? capitalized(reason) : `${labelOf(field)}: ${reason}`}${where}`
 }
 
-/** @param ids  of a row, and of the plugins that its form shows */
+/** @param ids  the ids of a row and of the plugins that its form shows */
 export function RowProblems({ ids }: { readonly ids: readonly string[] }) {
-  const { data = [] } = useLoad(readProblems, [revision.value], live)
+  const { data = [] } = useLoad(readProblems, [revision.value], keepPolling)
   return (
     <>
       {data

@@ -1,11 +1,12 @@
-// Single requests, a row for each. The nodes have escaped the control characters in method, host and path.
+// A table with one row per request. The nodes have already escaped control characters in method, host and
+// path.
 import { causeOf, violationOf } from '../../../reports/request-failure.ts'
 import { clientClosedRequest, type LoggedRequest } from '../../../reports/request-record.ts'
 import { nodeName } from '../words/node-name.ts'
 import { counted, duration } from '../words/numbers.ts'
 import { Code } from './buttons.tsx'
-import { Time } from './reading.tsx'
 import { TableHead } from './table-head.tsx'
+import { Time } from './view-heading.tsx'
 
 export interface RequestLine {
   readonly key: string | number
@@ -65,7 +66,7 @@ function RequestRow({ line: { at, request, link } }: { readonly line: RequestLin
         {attempts > 0 && <small>{counted(attempts, 'attempt')}</small>}
       </td>
       <td class="why">
-        {whyOf(request)}
+        {describeReason(request)}
         {request.violation && <small class="violation">{violationOf(request)}</small>}
       </td>
       <td data-word="on">
@@ -78,7 +79,7 @@ function RequestRow({ line: { at, request, link } }: { readonly line: RequestLin
 }
 
 /** Returns undefined for a request that was served. Target and status have their own columns. */
-function whyOf(request: LoggedRequest): string | undefined {
+function describeReason(request: LoggedRequest): string | undefined {
   const { outcome: status = request.status, plugin = null, reason = null, crowded_by } = request
   if (status === clientClosedRequest && plugin === null) return 'the client closed the connection'
   const isServed = status < 400 || (status < 500 && request.target !== undefined)

@@ -1,8 +1,8 @@
-// Names rows within a sentence, each with its link.
+// Renders the names of rows inline, each as a link.
 import type { Row } from '../../../base/json.ts'
 import { type Kind, pathOf, services } from '../kinds.ts'
 import { href } from '../state/page-location.ts'
-import { whole } from '../words/numbers.ts'
+import { formatInteger } from '../words/numbers.ts'
 
 const linksMax = 5
 
@@ -15,7 +15,7 @@ export function RowLinks({ kind, rows }: { readonly kind: Kind; readonly rows: r
           <a href={href(pathOf(kind, row))}>{kind.nameOf(row)}</a>
         </span>
       ))}
-      {rows.length > linksMax && ` and ${whole(rows.length - linksMax)} more`}
+      {rows.length > linksMax && ` and ${formatInteger(rows.length - linksMax)} more`}
     </>
   )
 }

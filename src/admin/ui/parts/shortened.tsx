@@ -6,12 +6,14 @@ interface ShortenedProps {
   readonly kept?: number
 }
 
-/** The ellipsis needs about as much room as this many characters, so a shorter start is not worth cutting. */
-const startMin = 4
+/**
+ * The ellipsis needs about as much space as this many characters, so a shorter start is not worth cutting.
+ */
+const minCutLength = 4
 
 export function Shortened({ text, kept = 14 }: ShortenedProps) {
   const characters = [...text]
-  if (characters.length <= kept + startMin) return <>{text}</>
+  if (characters.length <= kept + minCutLength) return <>{text}</>
   return (
     <span class="shortened" title={text}>
       <span>{characters.slice(0, -kept).join('')}</span>

@@ -1,5 +1,5 @@
 // Finds the rows of a long table that are on the screen, so that only these need to be in the document. All
-// have one height.
+// rows must have the same height.
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 
 /**

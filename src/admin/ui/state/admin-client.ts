@@ -3,7 +3,7 @@
 import { batch, signal } from '@preact/signals'
 import type { JsonObject, Row } from '../../../base/json.ts'
 import { type Query, withQuery } from './page-location.ts'
-import { learnRights, rightsHeader } from './rights.ts'
+import { rightsHeader, updateRights } from './rights.ts'
 
 export interface Reply<Body> {
   readonly body: Body
@@ -24,7 +24,7 @@ export interface RequestOptions {
 }
 
 export class RequestFailed extends Error {
-  /** 0 if the Admin API did not answer. */
+  /** 0 if the Admin API did not respond. */
   readonly status: number
   readonly body: JsonObject
   readonly headers: Headers
@@ -32,7 +32,7 @@ export class RequestFailed extends Error {
   constructor(status: number, body: JsonObject = {}, headers = new Headers()) {
     const message =
       body.message ?? (status === 0 ? 'The node is not responding' : Object.values(body).join('; '))
-    // The Admin API keeps its released texts, since scripts compare them.
+    // The Admin API's messages must stay as released, since scripts match on them, so they are reworded here.
     super(String(message).replace(/\bthe datastore\b/gi, 'Postgres'))
     this.status = status
     this.body = body
@@ -40,7 +40,7 @@ export class RequestFailed extends Error {
   }
 
   /** True if the same request may succeed later. */
-  get isPassing(): boolean {
+  get isTransient(): boolean {
     return this.status === 0 || this.status >= 500
   }
 }
@@ -55,13 +55,16 @@ const tokenKey = `troop token ${location.pathname.replace(/\/$/, '')}`
 
 export const token = signal(sessionStorage.getItem(tokenKey) ?? '')
 
-/** Set while the Admin API wants a token, or another one. */
-export const denial = signal<RequestFailed | undefined>(undefined)
+/** The authentication error. Set while the Admin API requires a token, or a different one. */
+export const authError = signal<RequestFailed | undefined>(undefined)
 
 /** True if the node has announced a sign-in by OpenID Connect. */
 export const offersSignIn = signal(false)
 
-/** Set once the node has answered from its local copy, until the datastore is back. */
+/**
+ * The log position of the node's local copy (its on-disk replica of the configuration). Set once the node has
+ * responded from that copy, until the datastore is reachable again.
+ */
 export const copyPosition = signal<number | undefined>(undefined)
 
 export function setToken(text: string): void {
@@ -69,7 +72,7 @@ export function setToken(text: string): void {
   else sessionStorage.setItem(tokenKey, text)
   batch(() => {
     token.value = text
-    denial.value = undefined
+    authError.value = undefined
   })
 }
 
@@ -109,19 +112,20 @@ export async function open(method: string, path: string, options: RequestOptions
   const response = await fetch(adminUrl + path, init).catch(() => Promise.reject(new RequestFailed(0)))
   const position = response.headers.get('X-Troop-Copy-Position')
   if (position !== null) copyPosition.value = Number(position)
-  // These paths answer without a valid token too, so a missing header does not mean all rights there.
-  const isGuarded = !['/health', '/auth'].includes(path)
-  if (isGuarded && (response.ok || response.headers.has(rightsHeader))) learnRights(response.headers)
+  // These paths also respond without a valid token, so a missing rights header does not mean full permissions
+  // there.
+  const isAuthenticated = !['/health', '/auth'].includes(path)
+  if (isAuthenticated && (response.ok || response.headers.has(rightsHeader))) updateRights(response.headers)
   if (response.ok) return response
-  if (isGuarded && response.status === 401)
+  if (isAuthenticated && response.status === 401)
     offersSignIn.value = /\bOpenID\b/i.test(response.headers.get('WWW-Authenticate') ?? '')
   const error = new RequestFailed(response.status, await bodyOf(response), response.headers)
   const needsToken = error.status === 401 || (error.status === 403 && error.message.startsWith('Host'))
-  if (needsToken && sent === token.peek()) denial.value ??= error
+  if (needsToken && sent === token.peek()) authError.value ??= error
   throw error
 }
 
-/** Other bodies than JSON are pages of a reverse proxy. */
+/** A body that is not JSON is an error page from a reverse proxy. */
 async function bodyOf(response: Response): Promise<JsonObject> {
   const text = await response.text().catch(() => Promise.reject(new RequestFailed(0)))
   if (response.ok && text === '') return {}

@@ -1,8 +1,8 @@
-// Who uses this tab. Only a node with `enforce_rbac` tells.
+// The user who is signed in to this tab. Only a node with `enforce_rbac` reports one.
 import { computed, effect, signal } from '@preact/signals'
 import type { Row } from '../../../base/json.ts'
 import type { UserInfo } from '../../../reports/user-reports.ts'
-import { asFailure, denial, read, request, setToken, token } from './admin-client.ts'
+import { asFailure, authError, read, request, setToken, token } from './admin-client.ts'
 import { Repeater } from './clock.ts'
 import { pollMs } from './cluster.ts'
 import { canRead, right } from './rights.ts'
@@ -12,7 +12,10 @@ export const caller = signal<UserInfo | null | undefined>(undefined)
 
 export const canManageUsers = computed(() => Boolean(caller.value) && right.value === 'users')
 
-/** A sign-in that the node cannot end in this time expires by itself, and nobody has its token any more. */
+/**
+ * How long to wait for the node to end a sign-in. If that fails, the sign-in expires by itself, and its token
+ * is discarded anyway.
+ */
 const signOutLimitMs = 5000
 
 export function followCaller(): void {
@@ -20,19 +23,19 @@ export function followCaller(): void {
     try {
       caller.value = await readCaller()
     } catch (error) {
-      if (asFailure(error).isPassing) return pollMs
+      if (asFailure(error).isTransient) return pollMs
     }
-    // Without a role, this is the only request by which the page learns that it has got one.
-    return canRead.peek() || denial.peek() ? undefined : pollMs
+    // Without a role, this is the only request through which the UI can detect that it has been given one.
+    return canRead.peek() || authError.peek() ? undefined : pollMs
   })
   effect(() => {
     void [token.value, right.value]
-    if (!denial.value) loader.run()
+    if (!authError.value) loader.run()
   })
 }
 
 async function readCaller(): Promise<UserInfo | null> {
-  // A node with users always wants a token.
+  // A node with users always requires a token.
   if (token.peek() === '') return null
   const hasUsers = !canRead.peek() || (await read<{ configuration: Row }>('/')).configuration.enforce_rbac
   return hasUsers === true || hasUsers === 'on' ? read<UserInfo>('/userinfo') : null

@@ -21,7 +21,7 @@ export class Repeater {
   readonly #work: () => Promise<number | undefined>
   #cancel: (() => void) | undefined
   #isRunning = false
-  #isWanted = false
+  #isRerunRequested = false
   #isStopped = false
 
   /** @param work  resolves with the ms until its next call, or undefined for none; never rejects */
@@ -34,7 +34,7 @@ export class Repeater {
     this.#cancel?.()
     if (this.#isStopped) return
     if (document.hidden) document.addEventListener('visibilitychange', this.run, { once: true })
-    else if (this.#isRunning) this.#isWanted = true
+    else if (this.#isRunning) this.#isRerunRequested = true
     else void this.#runNow()
   }
 
@@ -45,10 +45,10 @@ export class Repeater {
 
   async #runNow(): Promise<void> {
     this.#isRunning = true
-    this.#isWanted = false
+    this.#isRerunRequested = false
     const delayMs = await this.#work()
     this.#isRunning = false
-    if (this.#isWanted) this.run()
+    if (this.#isRerunRequested) this.run()
     else if (delayMs !== undefined) this.#cancel = after(delayMs, this.run)
   }
 }

@@ -1,37 +1,42 @@
 // The state of the cluster, which all views share. One event stream reports changes and failures at once;
-// polls bring the numbers.
+// polling updates the numbers.
 import { batch, computed, effect, signal } from '@preact/signals'
 import type { MemberDetails, MemberList, MemberState, ShownEvent } from '../../../reports/cluster-activity.ts'
-import { asFailure, copyPosition, denial, read, request, token } from './admin-client.ts'
+import { asFailure, authError, copyPosition, read, request, token } from './admin-client.ts'
 import { after, now, Repeater } from './clock.ts'
 import { readEvents } from './event-stream.ts'
 import { clearNames, updateName } from './names.ts'
 import { canRead } from './rights.ts'
 
 export const pollMs = 2000
-/** `/health` needs neither the datastore nor other nodes, so a node that takes longer hangs. */
+/**
+ * `/health` needs neither the datastore nor other nodes, so a node that takes longer counts as unresponsive.
+ */
 const healthLimitMs = 3000
-/** Least time between two reloads of a view for changes. */
+/** The minimum time between two view reloads that are triggered by changes. */
 const revisionGapMs = 250
-/** After so many events of one transaction, the stream starts again behind it. */
-const eventsMax = 200
+/** After this many events of one transaction, the stream reconnects to skip the rest of it. */
+const maxEventsPerChange = 200
 
 export const cluster = signal<MemberList | undefined>(undefined)
 
-/** Rises when the configuration has changed, or may have. */
+/** Incremented when the configuration has changed, or may have. */
 export const revision = signal(0)
 
-/** Time of the last answer, while this page's node does not answer. */
-export const cutOffSince = signal<number | undefined>(undefined)
+/** While the node that serves this page is unreachable: the time of its last response. */
+export const nodeUnreachableSince = signal<number | undefined>(undefined)
 
-export const isDatastoreAway = signal(false)
+export const isDatastoreUnreachable = signal(false)
 
-/** A node that lacks a change of the poll before is late. Newer ones may be on their way. */
+/**
+ * The newest change number at the previous poll. A node that lacks it is lagging, whereas newer changes may
+ * still be in transit.
+ */
 const previousHead = signal(0)
 
 /**
- * Without those that have left, by zone and name. Data planes come last, so that a failed control plane is
- * named first.
+ * The nodes that have not left the cluster, sorted by zone and name. Data planes come last, so that a failed
+ * control plane is listed first.
  */
 export const nodes = computed(() =>
   (cluster.value?.data ?? [])
@@ -44,18 +49,24 @@ export const nodes = computed(() =>
     ),
 )
 export const failedNodes = computed(() => nodes.value.filter(({ status }) => status === 'failed'))
-export const lateNodes = computed(() => nodes.value.filter(isLate))
+export const laggingNodes = computed(() => nodes.value.filter(isLagging))
+/** The nodes that started from their local copy of the configuration, without Postgres. */
 export const resumedNodes = computed(() => nodes.value.filter(({ resumed_at }) => resumed_at !== null))
-export const agreeing = computed(() => nodes.value.length - failedNodes.value.length - lateNodes.value.length)
+export const inSyncCount = computed(
+  () => nodes.value.length - failedNodes.value.length - laggingNodes.value.length,
+)
 
 /** The node that serves this page. */
 export const ownNode = computed(() => nodes.value.find(({ name }) => name === cluster.value?.node))
 
-/** `host:port` for plain HTTP. A control plane without a proxy names a node that has one. */
+/**
+ * The proxy's `host:port` for plain HTTP. On a control plane without a proxy, this is the address of another
+ * node that has one.
+ */
 export const proxyAddress = computed(() => {
   const own = ownNode.value
-  const isIdle = own?.role === 'control_plane' && !own.proxy_port
-  const other = isIdle ? nodes.value.find(({ proxy_port }) => proxy_port) : undefined
+  const hasNoProxy = own?.role === 'control_plane' && !own.proxy_port
+  const other = hasNoProxy ? nodes.value.find(({ proxy_port }) => proxy_port) : undefined
   if (!other) return `${location.hostname}:${own?.proxy_port ?? 8000}`
   const host = hostOf(other)
   return `${other.role === 'data_plane' && host.includes(':') ? `[${host}]` : host}:${other.proxy_port}`
@@ -66,21 +77,23 @@ export function hostOf({ role, address }: MemberDetails): string {
   return role === 'data_plane' ? address : address.replace(/:\d+$/, '')
 }
 
-function isLate({ status, answers, applied }: MemberDetails): boolean {
+function isLagging({ status, answers, applied }: MemberDetails): boolean {
   return status !== 'failed' && (!answers || (applied ?? 0) < previousHead.value)
 }
 
-/** The newest position that the stream has brought. */
+/** The newest position that the stream has delivered. */
 const streamed = signal(0)
 
 /**
- * The states that the stream has brought since the last poll began, by name. The poll's response may be
+ * The states that the stream has delivered since the last poll began, by name. The poll's response may be
  * older.
  */
 const streamedStates = new Map<string, MemberState>()
 
-/** The Admin API would refuse each poll, and log that. */
-const isRefused = computed(() => denial.value !== undefined || !canRead.value)
+/**
+ * True without permission to read. Polling then stops, since the Admin API would reject and log each request.
+ */
+const isUnauthorized = computed(() => authError.value !== undefined || !canRead.value)
 
 const members = new Repeater(async () => {
   streamedStates.clear()
@@ -88,14 +101,15 @@ const members = new Repeater(async () => {
   if (list)
     batch(() => {
       previousHead.value = Math.min(cluster.peek()?.head ?? 0, list.head)
-      // The stream may be broken without a sign, or refused.
+      // Reload the views if the poll shows a change that the stream missed. The stream may have broken
+      // silently, or been rejected.
       if (list.head > Math.max(streamed.peek(), cluster.peek()?.head ?? list.head)) revision.value++
       cluster.value = withStreamedStates(list)
     })
-  return isRefused.peek() ? undefined : pollMs
+  return isUnauthorized.peek() ? undefined : pollMs
 })
 
-/** Also for this page's own writes, since the stream may be broken. */
+/** Reloads all views. Also called after this page's own writes, since the stream may be broken. */
 export function reloadViews(): void {
   members.run()
   revision.value++
@@ -105,31 +119,34 @@ export function followCluster(): void {
   const health = watchHealth()
   const stream = watchEvents(health.run)
   effect(() => {
-    if (isRefused.value) return
+    if (isUnauthorized.value) return
     void token.value
     for (const repeater of [members, health, stream]) repeater.run()
   })
 }
 
 function watchHealth(): Repeater {
-  let answeredAt = now.peek()
+  let respondedAt = now.peek()
   return new Repeater(async () => {
     try {
       const signal = AbortSignal.timeout(healthLimitMs)
       const { body } = await request<{ datastore: { reachable: boolean } }>('GET', '/health', { signal })
-      answeredAt = now.peek()
-      isDatastoreAway.value = !body.datastore.reachable
-      cutOffSince.value = undefined
-      if (body.datastore.reachable) leaveCopy()
+      respondedAt = now.peek()
+      isDatastoreUnreachable.value = !body.datastore.reachable
+      nodeUnreachableSince.value = undefined
+      if (body.datastore.reachable) stopUsingLocalCopy()
     } catch (error) {
-      if (asFailure(error).isPassing) cutOffSince.value = answeredAt
+      if (asFailure(error).isTransient) nodeUnreachableSince.value = respondedAt
     }
     return pollMs
   })
 }
 
-/** The views may show rows of the local copy, which the datastore can have changed since. */
-function leaveCopy(): void {
+/**
+ * Called when the datastore is reachable again. Reloads the views, which may show stale rows from the node's
+ * local copy.
+ */
+function stopUsingLocalCopy(): void {
   if (copyPosition.peek() === undefined) return
   copyPosition.value = undefined
   reloadViews()
@@ -149,14 +166,14 @@ function watchEvents(onEnd: () => void): Repeater {
       const event = data as ShownEvent
       streamed.value = name === 'change' ? event.position : 0
       if (name !== 'change') clearNames()
-      else if (event.position - event.first < eventsMax) updateName(event)
+      else if (event.position - event.first < maxEventsPerChange) updateName(event)
       else ending.abort()
       reload.run()
     }).catch(() => undefined)
     const delayMs = ending.signal.aborted ? 0 : 1000
     ending.abort()
     onEnd()
-    return isRefused.peek() ? undefined : delayMs
+    return isUnauthorized.peek() ? undefined : delayMs
   })
 }
 

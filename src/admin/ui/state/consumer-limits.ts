@@ -4,7 +4,7 @@ import { describeLimit } from '../../../model/limit-usage.ts'
 import { precedenceOf } from '../../../model/plugin-precedence.ts'
 import { consumers, idOf, pathOf } from '../kinds.ts'
 import { type RowList, read } from './admin-client.ts'
-import { idsAtOnce } from './names.ts'
+import { maxIdsPerRequest } from './names.ts'
 
 export interface ConsumerLimits {
   /** The limit plugins, ordered by scope: consumer, consumer group, global, then route or service. */
@@ -28,7 +28,7 @@ export async function readConsumerLimits(consumer: Row): Promise<ConsumerLimits>
   const forAll = { consumer: 'null', consumer_group: 'null' }
   const scopes = [
     { consumer: String(consumer.id) },
-    ...(groups.length > 0 ? [{ consumer_group: groupIds.slice(0, idsAtOnce).join() }] : []),
+    ...(groups.length > 0 ? [{ consumer_group: groupIds.slice(0, maxIdsPerRequest).join() }] : []),
     { ...forAll, route: 'null', service: 'null' },
     forAll,
   ]
@@ -42,7 +42,7 @@ export async function readConsumerLimits(consumer: Row): Promise<ConsumerLimits>
     plugins: applying.filter(
       (row) => row.consumer || row.consumer_group || describeLimit(row)?.identifiers[0] === 'consumer',
     ),
-    isPartial: groups.length > idsAtOnce || lists.some(({ data, total }) => total > data.length),
+    isPartial: groups.length > maxIdsPerRequest || lists.some(({ data, total }) => total > data.length),
   }
 }
 

@@ -1,10 +1,11 @@
-// Keys that work in all views. They act on the document, so that views need no handlers of their own.
+// Keyboard shortcuts that work in all views. They act on the document, so that views need no handlers of
+// their own.
 import { signal } from '@preact/signals'
 import { go, href } from './page-location.ts'
 
 const settingKey = 'troop single keys'
 
-/** People who use speech input need to turn them off (WCAG 2.1.4). */
+/** Whether single-key shortcuts are on. Users of speech input must be able to turn them off (WCAG 2.1.4). */
 export const hasSingleKeys = signal(localStorage.getItem(settingKey) !== 'off')
 
 export function setSingleKeys(isOn: boolean): void {
@@ -12,7 +13,7 @@ export function setSingleKeys(isOn: boolean): void {
   hasSingleKeys.value = isOn
 }
 
-/** By the key after `g`. */
+/** The views that `g` followed by a key opens. */
 const views: Readonly<Record<string, string>> = {
   c: '/cluster',
   r: '/routes',
@@ -27,7 +28,8 @@ const views: Readonly<Record<string, string>> = {
 export function followKeys(): void {
   let previous = ''
   addEventListener('keydown', (event) => {
-    const act = event.ctrlKey || event.metaKey ? withControl(event.key) : alone(event, previous)
+    const act =
+      event.ctrlKey || event.metaKey ? modifierShortcut(event.key) : singleKeyShortcut(event, previous)
     previous = act ? '' : event.key
     if (!act) return
     event.preventDefault()
@@ -35,13 +37,16 @@ export function followKeys(): void {
   })
 }
 
-function withControl(key: string): (() => void) | undefined {
+function modifierShortcut(key: string): (() => void) | undefined {
   const form = document.querySelector<HTMLFormElement>('form[data-saves]')
   if (key === 's' && form) return () => form.requestSubmit()
   return key === 'k' ? focusSearch : undefined
 }
 
-function alone({ key, target, altKey }: KeyboardEvent, previous: string): (() => void) | undefined {
+function singleKeyShortcut(
+  { key, target, altKey }: KeyboardEvent,
+  previous: string,
+): (() => void) | undefined {
   if (!hasSingleKeys.peek() || altKey || (target as Element).matches('input, textarea, select'))
     return undefined
   const view = previous === 'g' ? views[key] : undefined

@@ -1,6 +1,6 @@
 // Hooks for data of the Admin API.
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import { asFailure, denial, type RequestFailed } from './admin-client.ts'
+import { asFailure, authError, type RequestFailed } from './admin-client.ts'
 import { Repeater } from './clock.ts'
 import { pollMs } from './cluster.ts'
 
@@ -11,7 +11,7 @@ export interface Loaded<Data> {
 }
 
 /**
- * Loads when `inputs` change, and again after errors that may pass.
+ * Loads when `inputs` change, and again after transient errors.
  * @param delayOf  returns the ms until the next load; by default there is none
  */
 export function useLoad<Data>(
@@ -31,13 +31,13 @@ export function useLoad<Data>(
           return latest.current.delayOf?.(data)
         } catch (thrown) {
           const error = asFailure(thrown)
-          if (!denial.peek()) setLoaded((before) => ({ ...before, error }))
-          return error.isPassing ? pollMs : undefined
+          if (!authError.peek()) setLoaded((before) => ({ ...before, error }))
+          return error.isTransient ? pollMs : undefined
         }
       }),
     [],
   )
-  const isDenied = denial.value !== undefined
+  const isDenied = authError.value !== undefined
   useEffect(() => {
     if (!isDenied) loader.run()
   }, [...inputs, isDenied])
@@ -45,15 +45,15 @@ export function useLoad<Data>(
   return loaded
 }
 
-/** For numbers that change in place. */
-export const live = (): number => pollMs
+/** A `delayOf` for `useLoad` that keeps polling, for live numbers. */
+export const keepPolling = (): number => pollMs
 
 /**
  * Keeps rows from moving under the pointer or the focus: returns the old `value` while either is within the
  * element that gets `events`.
- * @param key  another one shows the new value at once
+ * @param key  when this changes, the new value is shown immediately
  */
-export function useHeld<Value>(value: Value, key: unknown) {
+export function useFrozenWhileActive<Value>(value: Value, key: unknown) {
   const [within, setWithin] = useState({ pointer: false, focus: false })
   const shown = useRef({ value, key })
   if (!(within.pointer || within.focus) || shown.current.key !== key) shown.current = { value, key }

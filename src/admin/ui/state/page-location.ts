@@ -1,5 +1,5 @@
-// The view that the URL names, in its fragment: `#/routes/<id>?…`. Paths of entities are those of the Admin
-// API.
+// The current view, taken from the URL's fragment: `#/routes/<id>?…`. Entities have the same paths as in the
+// Admin API.
 import { signal } from '@preact/signals'
 
 export type Query = Readonly<Record<string, string | number | boolean | null | undefined>>
@@ -9,11 +9,11 @@ export interface PageLocation {
   readonly query: Readonly<Record<string, string>>
 }
 
-export const place = signal(readPlace())
+export const currentLocation = signal(readLocation())
 
-export function followPlace(): void {
+export function followLocation(): void {
   addEventListener('hashchange', () => {
-    place.value = readPlace()
+    currentLocation.value = readLocation()
   })
 }
 
@@ -31,15 +31,15 @@ export function href(path: string, query?: Query): string {
 /** @param how  `replace` adds no step to the browser's history */
 export function go(link: string, how: 'push' | 'replace' = 'push'): void {
   history[how === 'push' ? 'pushState' : 'replaceState'](null, '', link)
-  place.value = readPlace()
+  currentLocation.value = readLocation()
 }
 
 /** Returns the link to this view with some parameters changed. */
 export function hrefWith(query: Query): string {
-  return href(place.value.path, { ...place.value.query, ...query })
+  return href(currentLocation.value.path, { ...currentLocation.value.query, ...query })
 }
 
-function readPlace(): PageLocation {
+function readLocation(): PageLocation {
   const [, path = '', query = ''] = /^#?([^?]*)\??(.*)$/s.exec(location.hash) ?? []
   return { path: path || '/', query: Object.fromEntries(new URLSearchParams(query)) }
 }

@@ -8,7 +8,7 @@ export interface RelatedRows {
   readonly routes: readonly Row[]
   /** The services whose host is the name of an upstream. */
   readonly services: readonly Row[]
-  /** The upstream that the host of a service names. */
+  /** The upstream whose name is the service's host. */
   readonly upstream: Row | undefined
 }
 
@@ -39,7 +39,7 @@ export async function readPluginsFor(scope: Readonly<Record<string, string>>): P
   return (await read<RowList>('/plugins', { ...none, ...scope })).data
 }
 
-/** @param upstream  its name */
+/** @param upstream  the upstream's name */
 export async function readServicesOf(upstream: string): Promise<readonly Row[]> {
   const { data } = await read<RowList>('/services', { search: upstream, size })
   return data.filter(({ host }) => host === upstream)

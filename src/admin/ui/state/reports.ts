@@ -1,4 +1,4 @@
-// Plans and writes of many rows at once, which the Admin API answers with a report.
+// Sends bulk plans and writes, to which the Admin API responds with a report.
 import type { JsonObject } from '../../../base/json.ts'
 import type { ConfigurationReport } from '../../../reports/configuration-change.ts'
 import { asFailure, type Reply, request } from './admin-client.ts'

@@ -1,4 +1,4 @@
-// The requests of all nodes as they end, from `GET /cluster/requests`.
+// The requests of all nodes as they complete, from `GET /cluster/requests`.
 import { useEffect, useState } from 'preact/hooks'
 import type { LoggedRequest, NodeState, TailEvent } from '../../../reports/request-record.ts'
 import { asFailure } from './admin-client.ts'
@@ -18,15 +18,15 @@ export interface Tail {
   readonly nodes: Readonly<Record<string, { readonly state: NodeState; readonly at: number }>>
 }
 
-export const requestsMax = 200
-/** A stream brings up to 500 requests a second, and the browser cannot draw all rows anew for each. */
+export const maxTailRequests = 200
+/** A stream delivers up to 500 requests a second, and the browser cannot draw all rows anew for each. */
 const showGapMs = 250
 
 const empty: Tail = { phase: 'starting', requests: [], received: 0, leftOut: 0, nodes: {} }
 
 /**
- * Opens no stream before `start`, and ends it with the component. A stream that breaks is not opened again,
- * since nobody could say what it has missed.
+ * Opens the stream only on `start`, and closes it when the component unmounts. A broken stream is not
+ * reopened, since there is no way to know what it missed.
  */
 export function useTail(filter: Query) {
   const [tail, setTail] = useState<Tail>()
@@ -59,7 +59,7 @@ export function useTail(filter: Query) {
 function changeBy([name, data]: TailEvent, before: Tail): Partial<Tail> {
   switch (name) {
     case 'request':
-      return { requests: [data, ...before.requests].slice(0, requestsMax), received: before.received + 1 }
+      return { requests: [data, ...before.requests].slice(0, maxTailRequests), received: before.received + 1 }
     case 'gap':
       return { leftOut: before.leftOut + data.left_out }
     case 'node':

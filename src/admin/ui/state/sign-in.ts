@@ -1,11 +1,11 @@
-// The page's side of a sign-in by OpenID Connect. The node stores nothing before the browser returns from the
-// issuer, so the tab keeps the attempt meanwhile.
+// The browser side of an OpenID Connect sign-in. The node stores nothing until the browser returns from the
+// issuer, so the tab keeps the attempt in session storage.
 import { signal } from '@preact/signals'
 import type { CreatedUser } from '../../../reports/user-reports.ts'
 import {
   adminUrl,
   asFailure,
-  denial,
+  authError,
   offersSignIn,
   RequestFailed,
   request,
@@ -20,17 +20,17 @@ interface Attempt {
   readonly verifier: string
 }
 
-interface Departure extends Attempt {
+interface PendingSignIn extends Attempt {
   /** The fragment of the page's URL. */
   readonly place: string
   readonly forms: Readonly<Record<string, unknown>>
 }
 
-const departureKey = `troop sign-in ${adminUrl}`
+const pendingSignInKey = `troop sign-in ${adminUrl}`
 
 export const signInStep = signal<'idle' | 'leaving' | 'returning'>('idle')
 
-/** Says why the last attempt has failed. */
+/** Why the last attempt failed. */
 export const signInFailure = signal<string | undefined>(undefined)
 
 /** Sends the browser to the issuer. */
@@ -41,32 +41,38 @@ export async function beginSignIn(): Promise<void> {
   try {
     const { body } = await request<Attempt & { url: string }>('GET', '/auth', { isAnonymous: true })
     const { url, state, nonce, verifier } = body
-    const departure: Departure = { state, nonce, verifier, place: location.hash, forms: packForms() }
-    sessionStorage.setItem(departureKey, JSON.stringify(departure))
+    const pending: PendingSignIn = { state, nonce, verifier, place: location.hash, forms: packForms() }
+    sessionStorage.setItem(pendingSignInKey, JSON.stringify(pending))
     // The Back button can bring this document back as it is.
-    addEventListener('pageshow', takeDeparture, { once: true })
+    addEventListener('pageshow', takePendingSignIn, { once: true })
     location.assign(url)
   } catch (error) {
     fail(asFailure(error).message)
   }
 }
 
-/** Runs before all else when the page loads, so that no request and no link has the issuer's code. */
+/**
+ * Runs first when the page loads, so that the authorization code is removed from the URL before any request
+ * or link can leak it.
+ */
 export function resumeSignIn(): void {
   const { search, pathname, hash } = location
-  const answer = new URLSearchParams(search)
-  const departure = takeDeparture()
-  unpackForms(departure?.forms ?? {})
-  if (!answer.has('code') && !answer.has('error')) return
-  go(`${location.origin}${pathname}${departure?.place ?? hash}`, 'replace')
-  if (departure?.state === answer.get('state')) void finishSignIn(departure, search)
+  const callbackParams = new URLSearchParams(search)
+  const pending = takePendingSignIn()
+  unpackForms(pending?.forms ?? {})
+  if (!callbackParams.has('code') && !callbackParams.has('error')) return
+  go(`${location.origin}${pathname}${pending?.place ?? hash}`, 'replace')
+  if (pending?.state === callbackParams.get('state')) void finishSignIn(pending, search)
   else fail('This sign-in was started in another tab or at a different address. Sign in again')
 }
 
-/** An attempt counts once, and the typed forms stay in the storage no longer than they must. */
-function takeDeparture(): Departure | undefined {
-  const text = sessionStorage.getItem(departureKey)
-  sessionStorage.removeItem(departureKey)
+/**
+ * Reads and removes the stored attempt. It can be used only once, and form input should not stay in storage
+ * longer than needed.
+ */
+function takePendingSignIn(): PendingSignIn | undefined {
+  const text = sessionStorage.getItem(pendingSignInKey)
+  sessionStorage.removeItem(pendingSignInKey)
   signInStep.value = 'idle'
   return text === null ? undefined : JSON.parse(text)
 }
@@ -75,11 +81,13 @@ async function finishSignIn({ state, nonce, verifier }: Attempt, search: string)
   // The views wait behind the sign-in view, as they did when the browser left.
   setToken('')
   offersSignIn.value = true
-  denial.value = new RequestFailed(401)
-  const answer = new URLSearchParams(search)
-  const refusal = answer.get('error')
-  if (refusal !== null)
-    return fail(`The identity provider rejected the sign-in: ${answer.get('error_description') || refusal}`)
+  authError.value = new RequestFailed(401)
+  const callbackParams = new URLSearchParams(search)
+  const issuerError = callbackParams.get('error')
+  if (issuerError !== null)
+    return fail(
+      `The identity provider rejected the sign-in: ${callbackParams.get('error_description') || issuerError}`,
+    )
   signInStep.value = 'returning'
   try {
     const body = { search, state, nonce, verifier }

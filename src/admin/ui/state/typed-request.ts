@@ -7,15 +7,15 @@ type Typed = Pick<PastedRequest, 'url' | 'headers'>
 
 const typed = signal<Typed>({ url: '', headers: '' })
 
-/** Returns the part of its URL that may stand in a link. */
+/** Stores a request, and returns the part of its URL that is safe to put in a link. */
 export function rememberRequest({ url, headers }: Typed): string {
   typed.value = { url, headers }
   return withoutSecrets(url)
 }
 
 /**
- * Headers and query count for the request that they were typed for.
- * @param url  of a link
+ * Returns the stored headers and query, but only if they were entered for this URL.
+ * @param url  the URL from a link, without secrets
  */
 export function recallRequest(url: string): Typed {
   return withoutSecrets(typed.value.url) === url ? typed.value : { url, headers: '' }

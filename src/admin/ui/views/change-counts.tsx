@@ -1,10 +1,10 @@
 // A summary of a large change: how many entities of each kind it has created, changed and deleted.
 import type { Change, ChangeList } from '../../../reports/cluster-activity.ts'
-import { Failure } from '../parts/reading.tsx'
+import { Failure } from '../parts/view-heading.tsx'
 import { read } from '../state/admin-client.ts'
 import { useLoad } from '../state/loading.ts'
 import { nounOfTable, verbs } from '../words/change-summary.ts'
-import { capitalized, counted, whole } from '../words/numbers.ts'
+import { capitalized, counted, formatInteger } from '../words/numbers.ts'
 
 export function ChangeCounts({ change: { first, position } }: { readonly change: Change }) {
   const { data, error } = useLoad(
@@ -28,7 +28,7 @@ export function ChangeCounts({ change: { first, position } }: { readonly change:
         )
       })}
       {total > 0 && total <= position - first && (
-        <p class="note">Only the first {whole(total)} entities are counted.</p>
+        <p class="note">Only the first {formatInteger(total)} entities are counted.</p>
       )}
       <Failure error={error} />
     </div>

@@ -1,46 +1,53 @@
-// Whether the nodes agree, and what to do if not; and what else is wrong.
+// The cluster view: whether the nodes are in sync, what to do if they are not, and any other problems.
 
 import type { ChangeList, MemberDetails, Traffic } from '../../../reports/cluster-activity.ts'
 import { failedZones } from '../../../reports/zone-messages.ts'
-import { isOnItsWay, lagOf } from '../parts/arrivals.tsx'
-import { EndButton } from '../parts/buttons.tsx'
+import { isPropagating, lagOf } from '../parts/arrivals.tsx'
+import { ConfirmButton } from '../parts/buttons.tsx'
 import { Charts } from '../parts/charts.tsx'
 import { ForWriters } from '../parts/for-writers.tsx'
-import { Bones, Failure, Reading, Section, Time } from '../parts/reading.tsx'
+import { Failure, LoadingSkeleton, Section, Time, ViewHeading } from '../parts/view-heading.tsx'
 import { read, request } from '../state/admin-client.ts'
 import {
-  agreeing,
   cluster,
   failedNodes,
   hostOf,
-  isDatastoreAway,
-  lateNodes,
+  inSyncCount,
+  isDatastoreUnreachable,
+  laggingNodes,
   nodes,
   pollMs,
   reloadViews,
   resumedNodes,
   revision,
 } from '../state/cluster.ts'
-import { live, useLoad } from '../state/loading.ts'
-import { place } from '../state/page-location.ts'
+import { keepPolling, useLoad } from '../state/loading.ts'
+import { currentLocation } from '../state/page-location.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, counted, listed } from '../words/numbers.ts'
+import {
+  ClusterProblemList,
+  type ClusterProblems,
+  readClusterProblems,
+  summarizeProblems,
+  toneOf,
+} from './cluster-problems.tsx'
 import { CopyNotes } from './copies.tsx'
 import { Timeline } from './timeline.tsx'
-import { readTroubles, summarizeTroubles, TroubleList, type Troubles, toneOf } from './troubles.tsx'
 
 export function ClusterView() {
   const changes = useLoad(
     () => read<ChangeList>('/cluster/changes', { hide_sign_ins: true }),
     [revision.value],
-    ({ data }) => (isOnItsWay(data[0]) ? 200 : pollMs),
+    ({ data }) => (isPropagating(data[0]) ? 200 : pollMs),
   )
-  const traffic = useLoad(() => read<Traffic>('/cluster/traffic'), [], live)
-  const troubles = useLoad(readTroubles, [revision.value], live)
-  const hasChanges = changes.data ?? changes.error ?? isDatastoreAway.value
-  if (!cluster.value || !hasChanges || !(troubles.data ?? troubles.error)) return <Bones what="The cluster" />
+  const traffic = useLoad(() => read<Traffic>('/cluster/traffic'), [], keepPolling)
+  const clusterProblems = useLoad(readClusterProblems, [revision.value], keepPolling)
+  const hasChanges = changes.data ?? changes.error ?? isDatastoreUnreachable.value
+  if (!cluster.value || !hasChanges || !(clusterProblems.data ?? clusterProblems.error))
+    return <LoadingSkeleton what="The cluster" />
   const failed = failedNodes.value
-  const remedied = failed.find(({ name }) => name === place.value.query.remove) ?? failed[0]
+  const nodeToFix = failed.find(({ name }) => name === currentLocation.value.query.remove) ?? failed[0]
   const missing = listed(traffic.data?.unanswered.map(nodeName) ?? [])
   const notes = [
     failed.length > 0 && `dashed lines mark when ${listed(failedNames())} failed`,
@@ -48,15 +55,19 @@ export function ClusterView() {
   ]
   return (
     <>
-      <Agreement troubles={troubles.data} />
+      <SyncHeading clusterProblems={clusterProblems.data} />
       {/* The nodes come first, so that no number of problems pushes them off the screen. */}
       <Timeline changes={changes.data?.data ?? []} isKnown={changes.data !== undefined} />
-      {remedied && (
-        <Remedy key={remedied.name} node={remedied} lag={lagOf(remedied, changes.data?.data ?? [])} />
+      {nodeToFix && (
+        <RecoverySteps
+          key={nodeToFix.name}
+          node={nodeToFix}
+          lag={lagOf(nodeToFix, changes.data?.data ?? [])}
+        />
       )}
       <CopyNotes />
-      <Failure error={changes.error ?? troubles.error} />
-      {troubles.data && <TroubleList troubles={troubles.data} />}
+      <Failure error={changes.error ?? clusterProblems.error} />
+      {clusterProblems.data && <ClusterProblemList clusterProblems={clusterProblems.data} />}
       <Section title="Traffic, last hour" note={notes.filter((note) => note).join('; ')}>
         <Charts traffic={traffic.data} marks={failed.map(({ since }) => since)} />
       </Section>
@@ -64,13 +75,15 @@ export function ClusterView() {
   )
 }
 
-/** @param troubles  what is wrong besides nodes. Those that have failed or are late come first. */
-function Agreement({ troubles }: { readonly troubles: Troubles | undefined }) {
+/**
+ * @param clusterProblems  problems other than those of nodes; failed or lagging nodes take priority over them
+ */
+function SyncHeading({ clusterProblems }: { readonly clusterProblems: ClusterProblems | undefined }) {
   const all = nodes.value.length
-  const count = `${agreeing.value} of ${counted(all, 'node')} in sync`
-  const [failed, late, resumed] = [failedNodes.value, lateNodes.value, resumedNodes.value]
+  const count = `${inSyncCount.value} of ${counted(all, 'node')} in sync`
+  const [failed, late, resumed] = [failedNodes.value, laggingNodes.value, resumedNodes.value]
   const lost = failedNames()
-  const trouble = (tone: string, text: string) => (
+  const withProblem = (tone: string, text: string) => (
     <>
       {count}. <br />
       <span class={tone}>{text}.</span>
@@ -78,9 +91,9 @@ function Agreement({ troubles }: { readonly troubles: Troubles | undefined }) {
   )
   if (failed[0])
     return (
-      <Reading
+      <ViewHeading
         title="Cluster"
-        sentence={trouble(
+        headline={withProblem(
           'fail',
           `${listed(lost)} ${lost[1] ? 'have' : 'has'} failed`.replace(/^zone /, 'Zone '),
         )}
@@ -89,24 +102,24 @@ function Agreement({ troubles }: { readonly troubles: Troubles | undefined }) {
         {failed[0].role === 'data_plane' ? 'lost its link' : 'stopped responding'} at{' '}
         <Time at={failed[0].since} />, <b>{ago(failed[0].since)}</b>. Writes do not wait for it. If clients
         can still reach it, it may serve outdated routes.
-      </Reading>
+      </ViewHeading>
     )
   if (late[0])
     return (
-      <Reading
+      <ViewHeading
         title="Cluster"
-        sentence={trouble('warn', `${namesOf(late)} ${late[1] ? 'are' : 'is'} lagging`)}
+        headline={withProblem('warn', `${namesOf(late)} ${late[1] ? 'are' : 'is'} lagging`)}
       >
         {nodeName(late[0].name)}{' '}
         {late[0].answers ? `is missing ${counted(late[0].lag ?? 0, 'change')}` : 'is not responding'}. Writes
         wait up to <code>cluster.ack_timeout</code> for it, then report it as lagging.
-      </Reading>
+      </ViewHeading>
     )
   if (resumed[0])
     return (
-      <Reading
+      <ViewHeading
         title="Cluster"
-        sentence={trouble(
+        headline={withProblem(
           'warn',
           resumed[1]
             ? `${resumed.length} nodes are running from their local copies`
@@ -115,18 +128,18 @@ function Agreement({ troubles }: { readonly troubles: Troubles | undefined }) {
       >
         {resumed[1] ? 'They are' : 'It is'} at change <b>{cluster.value?.head}</b> and will register when
         Postgres is available.
-      </Reading>
+      </ViewHeading>
     )
-  const summary = troubles && summarizeTroubles(troubles)
+  const summary = clusterProblems && summarizeProblems(clusterProblems)
   return (
-    <Reading title="Cluster" sentence={summary ? trouble(toneOf(troubles), summary) : count}>
+    <ViewHeading title="Cluster" headline={summary ? withProblem(toneOf(clusterProblems), summary) : count}>
       {all === 1 ? 'The node is' : 'All nodes are'} at change <b>{cluster.value?.head}</b>.{' '}
       {describeRoles(nodes.value)}
-    </Reading>
+    </ViewHeading>
   )
 }
 
-/** Returns an empty text for a cluster without roles. */
+/** Returns an empty string for a cluster without roles. */
 function describeRoles(all: readonly MemberDetails[]): string {
   const counts = ['control_plane', 'data_plane'].flatMap((role) => {
     const { length } = all.filter((node) => node.role === role)
@@ -135,7 +148,7 @@ function describeRoles(all: readonly MemberDetails[]): string {
   return counts.length > 0 ? `The cluster has ${listed(counts)}.` : ''
 }
 
-function Remedy({ node, lag }: { readonly node: MemberDetails; readonly lag: number | null }) {
+function RecoverySteps({ node, lag }: { readonly node: MemberDetails; readonly lag: number | null }) {
   const { name, role, zone = '' } = node
   const host = hostOf(node)
   const isLocal = host.startsWith('127.')
@@ -177,27 +190,27 @@ function Remedy({ node, lag }: { readonly node: MemberDetails; readonly lag: num
         <li>
           <b>3. Or remove it</b>
           <p>It will no longer count as a cluster member.</p>
-          <EndButton
+          <ConfirmButton
             label={`Remove ${nodeName(name)}`}
             verb="Remove"
-            startsAsking={place.value.query.remove === name}
+            startsConfirming={currentLocation.value.query.remove === name}
             act={remove}
           >
             <b class="fail">Remove {nodeName(name)}?</b> It will rejoin if it comes back.
-          </EndButton>
+          </ConfirmButton>
         </li>
       </ForWriters>
     </ol>
   )
 }
 
-/** A zone stands for its nodes if all of them have failed. */
+/** If all nodes of a zone have failed, the zone is listed instead of its nodes. */
 function failedNames(): string[] {
   const zones = failedZones(nodes.value)
   const single = failedNodes.value.filter(({ zone = '' }) => !zones.has(zone))
   return [...[...zones.keys()].map((zone) => `zone ${zone}`), ...single.map(({ name }) => nodeName(name))]
 }
 
-function namesOf(some: readonly MemberDetails[]): string {
-  return listed(some.map(({ name }) => nodeName(name)))
+function namesOf(members: readonly MemberDetails[]): string {
+  return listed(members.map(({ name }) => nodeName(name)))
 }

@@ -5,19 +5,19 @@ import type { RouteTraffic, UpstreamSummary } from '../../../reports/cluster-act
 import { describeStreamConditions } from '../../../reports/stream-conditions.ts'
 import { expiryTimeOf } from '../certificate-fields.ts'
 import { certificates, fieldOf, keySets, pluginOwners, services } from '../kinds.ts'
-import { Time } from '../parts/reading.tsx'
 import { Shortened } from '../parts/shortened.tsx'
+import { Time } from '../parts/view-heading.tsx'
 import { now } from '../state/clock.ts'
 import { proxyAddress } from '../state/cluster.ts'
 import { nameOf } from '../state/names.ts'
 import { href } from '../state/page-location.ts'
-import { amount, listed, momentOf, percent } from '../words/numbers.ts'
+import { formatAmount, formatTimeOrDay, listed, percent } from '../words/numbers.ts'
 
 /** Data of the running nodes, by the id of the row. */
 export interface LiveData {
   readonly traffic?: ReadonlyMap<string, RouteTraffic>
   readonly highestRate?: number
-  /** Of all requests. */
+  /** The rate of all requests. */
   readonly rate?: number
   readonly unanswered?: readonly string[]
   readonly health?: ReadonlyMap<string, UpstreamSummary>
@@ -42,10 +42,10 @@ const changed: Column = {
   title: 'Updated',
   classes: 'n soft c-time',
   sort: '-updated_at',
-  cell: ({ updated_at }) => <Time at={Number(updated_at) * 1000} format={momentOf} />,
+  cell: ({ updated_at }) => <Time at={Number(updated_at) * 1000} format={formatTimeOrDay} />,
 }
 
-/** A phone hides this form of the column, in lists that have no room for it. */
+/** A variant of the column that is hidden on phones, for lists with too little space. */
 const wideChanged: Column = { ...changed, classes: `${changed.classes} wide` }
 const expires: Column = { title: 'Expires', classes: 'n c-short', cell: certificateExpiry }
 
@@ -54,7 +54,7 @@ export const columnsOf: Readonly<Record<string, readonly Column[]>> = {
     {
       title: 'Matches',
       classes: 'wide c-takes',
-      cell: (row) => <Shortened text={describeStreamConditions(row) ?? takenBy(row)} kept={21} />,
+      cell: (row) => <Shortened text={describeStreamConditions(row) ?? describeMatch(row)} kept={21} />,
     },
     {
       title: 'Methods',
@@ -148,11 +148,11 @@ function certificateOf({ certificate }: Row): string {
 function certificateExpiry({ cert }: Row) {
   const at = expiryTimeOf(String(cert))
   if (at === undefined) return <span class="soft">unknown</span>
-  const time = <Time at={at} format={momentOf} />
+  const time = <Time at={at} format={formatTimeOrDay} />
   return at > now.peek() ? time : <b class="fail">× {time}</b>
 }
 
-function takenBy({ hosts, paths, expression }: Row): string {
+function describeMatch({ hosts, paths, expression }: Row): string {
   if (expression) return String(expression)
   const [host = '', ...otherHosts] = (hosts ?? []) as string[]
   const [path = '/', ...otherPaths] = (paths ?? []) as string[]
@@ -167,7 +167,7 @@ function methodsOf(row: Row): string {
   return joined(methods, ' ') || 'any'
 }
 
-/** A narrow screen cuts the end of the line, and the path tells routes apart best. */
+/** A narrow screen cuts the end of the line, and the path distinguishes routes best. */
 function pathFirst({ paths, hosts, methods, expression }: Row): string {
   if (expression) return String(expression)
   const parts = [joined(paths) || '/', joined(hosts), joined(methods, ' ')]
@@ -175,8 +175,8 @@ function pathFirst({ paths, hosts, methods, expression }: Row): string {
 }
 
 function addressOf({ protocol, host, port, path, enabled }: Row): string {
-  const isUsual = port === (protocol === 'https' ? 443 : 80)
-  return `${protocol}://${host}${isUsual ? '' : `:${port}`}${path ?? ''}${enabled ? '' : ', disabled'}`
+  const isDefaultPort = port === (protocol === 'https' ? 443 : 80)
+  return `${protocol}://${host}${isDefaultPort ? '' : `:${port}`}${path ?? ''}${enabled ? '' : ', disabled'}`
 }
 
 export function pluginScope(row: Row): string {
@@ -192,7 +192,7 @@ function requestRate({ id }: Row, { traffic, highestRate }: LiveData) {
   return (
     <>
       <i style={{ '--w': highestRate ? rate / highestRate : 0 }} />
-      {amount(rate)}
+      {formatAmount(rate)}
     </>
   )
 }
@@ -229,8 +229,8 @@ export function explainLinkOf(route: Row): string {
 }
 
 /**
- * Takes the first plain text that an expression asks of each field. The link only fills a form, so a guess is
- * enough.
+ * Extracts the first literal that a route expression compares each field with. The link only fills in a form,
+ * so a guess is enough.
  */
 function guessConditions(expression: string): Row {
   const compared = (field: string) => {

@@ -1,25 +1,27 @@
-// The nodes that cannot confirm that they have every change, or whose local copy has failed.
+// Notes about nodes that cannot confirm that they are up to date, or whose local copy (their on-disk replica
+// of the configuration) has failed. A data plane is "sponsored" if a control plane vouched for it during a
+// Postgres outage.
 import type { MemberDetails } from '../../../reports/cluster-activity.ts'
-import { Time } from '../parts/reading.tsx'
+import { Time } from '../parts/view-heading.tsx'
 import { nodes } from '../state/cluster.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago } from '../words/numbers.ts'
 
-/** Without the datastore, all nodes of a large cluster are concerned. */
-const shownMax = 5
+/** Without the datastore, all nodes of a large cluster are affected. */
+const maxShown = 5
 
 export function CopyNotes() {
-  const concerned = nodes.value.filter((node) => isUncertain(node) || node.copy === 'failed')
+  const affected = nodes.value.filter((node) => isUncertain(node) || node.copy === 'failed')
   return (
     <>
-      {concerned.slice(0, shownMax).map((node) => (
+      {affected.slice(0, maxShown).map((node) => (
         <p key={node.name} class="note">
           <b class="warn">! {nodeName(node.name)}</b> {isUncertain(node) && <Uncertainty node={node} />}{' '}
           {node.copy === 'failed' &&
             `cannot start without ${node.role === 'data_plane' ? 'a control plane' : 'Postgres'}. Its local copy failed: ${node.copy_error}.`}
         </p>
       ))}
-      {concerned.length > shownMax && <p class="note soft">And {concerned.length - shownMax} more.</p>}
+      {affected.length > maxShown && <p class="note soft">And {affected.length - maxShown} more.</p>}
     </>
   )
 }

@@ -1,4 +1,4 @@
-// One row: its form, and after a write the nodes that have it.
+// The view for one entity: its form and, after a save, which nodes have applied the change.
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Row } from '../../../base/json.ts'
@@ -24,30 +24,30 @@ import {
   services,
   upstreams,
 } from '../kinds.ts'
-import { EndButton } from '../parts/buttons.tsx'
+import { ConfirmButton } from '../parts/buttons.tsx'
 import { Delivered, deliveryOf } from '../parts/delivery.tsx'
 import { DiffTable } from '../parts/diff.tsx'
 import { RowProblems } from '../parts/problems.tsx'
-import { Pending, Reading, Section, Time } from '../parts/reading.tsx'
-import { Refusals } from '../parts/refusals.tsx'
+import { Rejections } from '../parts/rejections.tsx'
 import { RowLinks, ServicesLosingTargets } from '../parts/row-links.tsx'
+import { Pending, Section, Time, ViewHeading } from '../parts/view-heading.tsx'
 import { read } from '../state/admin-client.ts'
 import { revision } from '../state/cluster.ts'
-import { live, useLoad } from '../state/loading.ts'
+import { keepPolling, useLoad } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
-import { href, hrefWith, place } from '../state/page-location.ts'
+import { currentLocation, href, hrefWith } from '../state/page-location.ts'
 import { type RelatedRows, readRelatedRows } from '../state/related-rows.ts'
 import { canWrite, canWriteKind } from '../state/rights.ts'
 import { authorOf } from '../words/change-summary.ts'
-import { momentOf } from '../words/numbers.ts'
+import { formatTimeOrDay } from '../words/numbers.ts'
+import { GroupMembers, KeysOfSet } from './child-rows.tsx'
 import { explainLinkOf } from './columns.tsx'
 import { LiveRequests } from './live-requests.tsx'
 import { PluginChoice } from './plugin-choice.tsx'
 import { Quotas } from './quotas.tsx'
 import { Credentials, KeyToTry, RouteTraffic, RowId, ServiceTraffic } from './row-details.tsx'
+import { RowHeading, readRowTraffic } from './row-heading.tsx'
 import { RowHistory } from './row-history.tsx'
-import { GroupMembers, KeysOfSet } from './row-parts.tsx'
-import { RowReading, readRowTraffic } from './row-reading.tsx'
 
 interface EditProps {
   readonly kind: Kind
@@ -58,12 +58,12 @@ interface EditProps {
 }
 
 export function EditView(props: EditProps) {
-  const { query } = place.value
+  const { query } = currentLocation.value
   if (props.kind === plugins && props.item === 'new' && !query.name) return <PluginChoice />
   return <RowView key={hrefWith({})} {...props} />
 }
 
-/** Parameters of the URL fill fields in, as for the commands of the search field. */
+/** Query parameters prefill fields, which the commands of the search field rely on. */
 async function openEditor(
   { kind, list, item }: EditProps,
   query: Readonly<Record<string, string>>,
@@ -74,7 +74,7 @@ async function openEditor(
   return new Editor(draft)
 }
 
-/** Names the owner of a new credential, target or membership, since the form has no field for it. */
+/** Describes the owner of a new credential, target or membership, since the form has no field for it. */
 async function describeOwner({ kind, list }: EditProps): Promise<string | undefined> {
   const owner = referencedKinds[kind.owner ?? '']
   if (!owner) return undefined
@@ -86,7 +86,7 @@ function RowView(props: EditProps) {
   const { kind } = props
   const [{ url, query, resumed }] = useState(() => ({
     url: hrefWith({}),
-    query: place.value.query,
+    query: currentLocation.value.query,
     resumed: Editor.resume(hrefWith({})),
   }))
   const [opened, setOpened] = useState(resumed)
@@ -106,7 +106,7 @@ function RowView(props: EditProps) {
     return { editor, choices, related, owner }
   }, [revision.value])
   const routeIds = data?.related.routes.map(({ id }) => String(id))
-  const traffic = useLoad(async () => routeIds && readRowTraffic(routeIds), [routeIds?.join()], live)
+  const traffic = useLoad(async () => routeIds && readRowTraffic(routeIds), [routeIds?.join()], keepPolling)
   /** Decided once, so that the form does not move while someone types. */
   const beginsWithErrors = useRef<boolean | undefined>(undefined)
   // This searches the log, so the form does not wait for it.
@@ -125,7 +125,7 @@ function RowView(props: EditProps) {
   const { editor, choices, related } = data
   const row = editor.main.stored.value?.row
   const filter = { [kind.noun]: String(row?.id) }
-  const refusals = routeIds.length > 0 && <Refusals filter={filter} />
+  const rejections = routeIds.length > 0 && <Rejections filter={filter} />
   if (saved && row)
     return <SavedView kind={kind} row={row} saved={saved} onEdit={() => setSaved(undefined)} />
   const remove = async () =>
@@ -137,22 +137,22 @@ function RowView(props: EditProps) {
   return (
     <>
       {row ? (
-        <RowReading kind={kind} row={row} related={related} traffic={traffic.data}>
+        <RowHeading kind={kind} row={row} related={related} traffic={traffic.data}>
           {error?.status === 404 && <b class="fail">× It was deleted after you opened this page. </b>}
           <LastChange row={row} change={change} />
-        </RowReading>
+        </RowHeading>
       ) : (
-        <Reading sentence={`New ${editor.main.plugin ?? kind.noun}`}>
+        <ViewHeading headline={`New ${editor.main.plugin ?? kind.noun}`}>
           {editor.main.hint?.purpose}
           {data.owner} Nothing changes until you save.
-        </Reading>
+        </ViewHeading>
       )}
       {row && <RowId row={row} />}
       {row && (
         <RowProblems ids={[row, ...(choices?.own.map((own) => own.row) ?? [])].map(({ id }) => String(id))} />
       )}
       {editor.isUnfinished && editor.savedSoFar.length === 0 && <UnfinishedRoute />}
-      {beginsWithErrors.current && refusals}
+      {beginsWithErrors.current && rejections}
       <Form editor={editor} onSaved={setSaved}>
         {choices && <PluginFields editor={editor} choices={choices} />}
       </Form>
@@ -167,19 +167,22 @@ function RowView(props: EditProps) {
           related={related}
           hasPlugins={choices?.hasPlugins ?? false}
           remove={remove}
-          startsAsking={query.remove === 'true'}
+          startsConfirming={query.remove === 'true'}
         />
       )}
       {row && kind === routes && <RouteTraffic route={String(row.id)} />}
       {kind === services && traffic.data && <ServiceTraffic traffic={traffic.data.byRoute} />}
       {row && (kind === routes || kind === consumers) && <LiveRequests filter={filter} />}
-      {!beginsWithErrors.current && refusals}
+      {!beginsWithErrors.current && rejections}
       {row && <RowHistory kind={kind} id={String(row.id)} />}
     </>
   )
 }
 
-/** While the form that began the save is open, the bar that saves says this. */
+/**
+ * A notice for a route whose creation was interrupted. While the form that began the save is still open, the
+ * save bar shows this instead.
+ */
 function UnfinishedRoute() {
   return (
     <div class="notice" role="alert">
@@ -192,7 +195,7 @@ function UnfinishedRoute() {
   )
 }
 
-/** Keeps its line while the change is searched for. */
+/** Reserves its line while the change is loading, so that the layout does not shift. */
 function LastChange({ row, change }: { readonly row: Row; readonly change: HistoryEntry | undefined }) {
   return (
     <span class="line">
@@ -200,7 +203,7 @@ function LastChange({ row, change }: { readonly row: Row; readonly change: Histo
         <>
           Last changed{' '}
           <a href={href('/history', { q: String(row.id) })}>
-            <Time at={Date.parse(change.at)} format={momentOf} />
+            <Time at={Date.parse(change.at)} format={formatTimeOrDay} />
           </a>{' '}
           by {authorOf(change) ?? 'someone'}.
         </>
@@ -214,15 +217,15 @@ interface DeletionProps {
   readonly row: Row
   readonly related: RelatedRows
   readonly hasPlugins: boolean
-  readonly startsAsking: boolean
+  readonly startsConfirming: boolean
   readonly remove: () => Promise<void>
 }
 
-function Deletion({ kind, row, related, hasPlugins, startsAsking, remove }: DeletionProps) {
+function Deletion({ kind, row, related, hasPlugins, startsConfirming, remove }: DeletionProps) {
   if (hasPlugins && !canWrite.value)
     return (
       <section aria-label="Delete">
-        <p class={startsAsking ? 'fail' : 'soft'}>
+        <p class={startsConfirming ? 'fail' : 'soft'}>
           This {kind.noun} has plugins, so deleting it requires the admin role.
         </p>
       </section>
@@ -230,7 +233,7 @@ function Deletion({ kind, row, related, hasPlugins, startsAsking, remove }: Dele
   if (kind === services && related.routes.length > 0)
     return (
       <section aria-label="Delete">
-        <p class={startsAsking ? 'fail' : 'soft'}>
+        <p class={startsConfirming ? 'fail' : 'soft'}>
           This service cannot be deleted while routes use it. Delete or move{' '}
           <RowLinks kind={routes} rows={related.routes} /> first.
         </p>
@@ -238,10 +241,15 @@ function Deletion({ kind, row, related, hasPlugins, startsAsking, remove }: Dele
     )
   return (
     <section aria-label="Delete">
-      <EndButton label={`Delete this ${kind.noun}`} verb="Delete" startsAsking={startsAsking} act={remove}>
+      <ConfirmButton
+        label={`Delete this ${kind.noun}`}
+        verb="Delete"
+        startsConfirming={startsConfirming}
+        act={remove}
+      >
         <b class="fail">Delete {kind.nameOf(row)}?</b> {kind.deletion}{' '}
         {related.services.length > 0 && <ServicesLosingTargets rows={related.services} />}
-      </EndButton>
+      </ConfirmButton>
     </section>
   )
 }
@@ -276,7 +284,7 @@ function SavedView({ kind, row, saved: { delivery, differences, isDeleted }, onE
         <Section title="What changed">
           <DiffTable differences={differences()} />
           <p class="acts">
-            {place.value.path.endsWith('/new') ? (
+            {currentLocation.value.path.endsWith('/new') ? (
               link(kind === upstreams ? 'Add targets' : 'View details', href(path))
             ) : (
               <button type="button" onClick={onEdit}>

@@ -1,59 +1,66 @@
-// What would happen to a request. Nothing is sent.
+// The Explain view: simulates what would happen to a request. Nothing is sent.
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { RequestExplanation } from '../../../reports/request-explanation.ts'
-import { Failure, Reading } from '../parts/reading.tsx'
-import { Refusals } from '../parts/refusals.tsx'
+import { Rejections } from '../parts/rejections.tsx'
+import { Failure, ViewHeading } from '../parts/view-heading.tsx'
 import { RequestFailed, request } from '../state/admin-client.ts'
 import { proxyAddress, revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
-import { go, href, place } from '../state/page-location.ts'
+import { currentLocation, go, href } from '../state/page-location.ts'
 import { recallRequest, rememberRequest } from '../state/typed-request.ts'
 import { parseRequest, withScheme } from '../words/curl.ts'
-import { Explanation, RealReading } from './explanation.tsx'
+import { Explanation, RealRequestHeading } from './explanation.tsx'
 import { realRequestOf } from './real-request.ts'
 import { RequestFacts } from './request-facts.tsx'
 
-const usualMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
+const commonMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
 
 export function ExplainView() {
-  const { method = 'GET', url = '', consumer = '', from = '' } = place.value.query
-  const question = { method, ...recallRequest(url), consumer, from }
-  const real = realRequestOf(place.value.query)
-  const key = JSON.stringify(question)
+  const { method = 'GET', url = '', consumer = '', from = '' } = currentLocation.value.query
+  const requestFields = { method, ...recallRequest(url), consumer, from }
+  const real = realRequestOf(currentLocation.value.query)
+  const key = JSON.stringify(requestFields)
   const { data: last, error } = useLoad(
-    async () => (url === '' ? undefined : { key, method, told: await ask(question) }),
+    async () =>
+      url === '' ? undefined : { key, method, explanation: await fetchExplanation(requestFields) },
     [key, revision.value],
   )
   const data = error && last?.key !== key ? undefined : last
   return (
     <>
-      <Question given={question} />
+      <RequestForm given={requestFields} />
       <Failure error={error} />
       {url === '' && (
-        <Reading title="Explain" sentence="What happens to a request?">
+        <ViewHeading title="Explain" headline="What happens to a request?">
           Enter a URL, paste a curl command, or select a rejected or failed request. The request is only
           simulated, never sent.
-        </Reading>
+        </ViewHeading>
       )}
       {error &&
         !data &&
         (real ? (
           <>
-            <RealReading real={real} />
+            <RealRequestHeading real={real} />
             <RequestFacts />
           </>
         ) : (
-          <Reading title="Explain" sentence="This request cannot be explained" />
+          <ViewHeading title="Explain" headline="This request cannot be explained" />
         ))}
-      {data && url !== '' && <Explanation told={data.told} method={data.method} real={real} />}
-      {(url === '' || data || error) && <Refusals filter={{}} />}
+      {data && url !== '' && <Explanation explanation={data.explanation} method={data.method} real={real} />}
+      {(url === '' || data || error) && <Rejections filter={{}} />}
     </>
   )
 }
 
 type Fields = Readonly<Record<'method' | 'url' | 'headers' | 'consumer' | 'from', string>>
 
-async function ask({ method, url, headers: lines, consumer, from }: Fields): Promise<RequestExplanation> {
+async function fetchExplanation({
+  method,
+  url,
+  headers: lines,
+  consumer,
+  from,
+}: Fields): Promise<RequestExplanation> {
   const headers = new Map<string, string[]>()
   for (const line of lines.split('\n').filter((line) => line.trim() !== '')) {
     const [, name, value = ''] = /^\s*([^:\s]+)\s*:(.*)$/.exec(line) ?? []
@@ -71,7 +78,7 @@ async function ask({ method, url, headers: lines, consumer, from }: Fields): Pro
   return (await request<RequestExplanation>('POST', '/explain', { body })).body
 }
 
-function Question({ given }: { readonly given: Fields }) {
+function RequestForm({ given }: { readonly given: Fields }) {
   const [fields, setFields] = useState(given)
   useLayoutEffect(() => {
     setFields(given)
@@ -90,16 +97,16 @@ function Question({ given }: { readonly given: Fields }) {
     const typed = fields.url.trim()
     const own = proxyAddress.value
     const pasted = /^https?:/i.test(typed) ? undefined : parseRequest(typed)
-    const asked = { ...fields, url: withScheme(/^(\/|$)/.test(typed) ? own + typed : typed), ...pasted }
-    const { method, consumer, from } = asked
-    setFields(asked)
-    const url = rememberRequest(asked)
+    const submitted = { ...fields, url: withScheme(/^(\/|$)/.test(typed) ? own + typed : typed), ...pasted }
+    const { method, consumer, from } = submitted
+    setFields(submitted)
+    const url = rememberRequest(submitted)
     go(href('/explain', { method, url, consumer: consumer.trim() || null, from: from.trim() || null }))
   }
   return (
     <form class="ask" aria-label="Request" onSubmit={submit}>
       <select aria-label="Method" {...bind('method')}>
-        {[...new Set([...usualMethods, fields.method])].map((method) => (
+        {[...new Set([...commonMethods, fields.method])].map((method) => (
           <option key={method}>{method}</option>
         ))}
       </select>

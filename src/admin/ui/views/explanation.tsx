@@ -1,4 +1,4 @@
-// The way of a request through route, plugins and target, and the routes that came close.
+// Shows a request's path through route, plugins and target, and the routes that almost matched.
 
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
@@ -14,72 +14,74 @@ import { hasManyErrors } from '../../../reports/traffic-terms.ts'
 import { describeTargetZones } from '../../../reports/zone-messages.ts'
 import { consumers } from '../kinds.ts'
 import { ForWriters } from '../parts/for-writers.tsx'
-import { Reading, Section, Time } from '../parts/reading.tsx'
-import { href, place } from '../state/page-location.ts'
+import { Section, Time, ViewHeading } from '../parts/view-heading.tsx'
+import { currentLocation, href } from '../state/page-location.ts'
 import { canWrite } from '../state/rights.ts'
 import { ago, capitalized, counted, listed, percent } from '../words/numbers.ts'
-import { endAsReal, type RealRequest, tookSameWay } from './real-request.ts'
+import { type RealRequest, tookSamePath, withRealOutcome } from './real-request.ts'
 import { RequestFacts } from './request-facts.tsx'
 import { FailureNote, type RouteFailures, useRouteFailures } from './route-failures.tsx'
 
-interface Told {
-  readonly told: RequestExplanation
+interface WithExplanation {
+  readonly explanation: RequestExplanation
 }
 
-interface ToldWithFailures extends Told {
+interface WithExplanationAndFailures extends WithExplanation {
   readonly failures: RouteFailures | undefined
 }
 
-interface ExplanationProps extends Told {
+interface ExplanationProps extends WithExplanation {
   readonly method: string
   /** Set if the request was really made. */
   readonly real: RealRequest | undefined
 }
 
-export function Explanation({ told, method, real }: ExplanationProps) {
-  const ended = real && tookSameWay(told, real) ? real : undefined
-  const shown = ended ? endAsReal(told, ended) : told
-  const failures = useRouteFailures(!real && told.outcome === 'served' ? told.route?.id : undefined)
-  const isStillUnmatched = real?.status === 404 && !real.route && told.outcome === 'unmatched'
+export function Explanation({ explanation, method, real }: ExplanationProps) {
+  const ended = real && tookSamePath(explanation, real) ? real : undefined
+  const shown = ended ? withRealOutcome(explanation, ended) : explanation
+  const failures = useRouteFailures(
+    !real && explanation.outcome === 'served' ? explanation.route?.id : undefined,
+  )
+  const isStillUnmatched = real?.status === 404 && !real.route && explanation.outcome === 'unmatched'
   return (
     <>
       {real && !isStillUnmatched ? (
-        <RealReading real={real}>
-          {!ended && `If sent now, without its headers and query string: ${sentenceOf(told)}. `}
+        <RealRequestHeading real={real}>
+          {!ended && `If sent now, without its headers and query string: ${describeOutcome(explanation)}. `}
           {ended && shown.message && `The client received “${shown.message}”. `}
-          {describeDisabledPlugins(told).map((text) => `${text} `)}
-          {ended && <Advice told={shown} />}
-        </RealReading>
+          {describeDisabledPlugins(explanation).map((text) => `${text} `)}
+          {ended && <Advice explanation={shown} />}
+        </RealRequestHeading>
       ) : (
-        <SimulatedReading told={told} failures={failures} />
+        <SimulatedHeading explanation={explanation} failures={failures} />
       )}
       {real && <RequestFacts />}
-      {(told.route ?? told.api) && (
+      {(explanation.route ?? explanation.api) && (
         <section aria-label="What happens to the request, in order">
           <Flow
-            told={shown}
+            explanation={shown}
             method={method}
             cause={ended?.reason ? causeOf(ended) : undefined}
             failures={failures}
           />
         </section>
       )}
-      {(told.route || told.close.length > 0) && <Comparison told={told} />}
+      {(explanation.route || explanation.close.length > 0) && <Comparison explanation={explanation} />}
     </>
   )
 }
 
-interface RealReadingProps {
+interface RealRequestHeadingProps {
   readonly real: RealRequest
   readonly children?: ComponentChildren
 }
 
-export function RealReading({ real, children }: RealReadingProps) {
+export function RealRequestHeading({ real, children }: RealRequestHeadingProps) {
   const cause = causeOf(real)
-  // Names keep their spelling.
-  const sentence = /^(the|no|a) /.test(cause) ? capitalized(cause) : cause
+  // Capitalize the cause unless it starts with a name, which must keep its spelling.
+  const headline = /^(the|no|a) /.test(cause) ? capitalized(cause) : cause
   return (
-    <Reading title="Explain" sentence={<span class="fail">{sentence}</span>}>
+    <ViewHeading title="Explain" headline={<span class="fail">{headline}</span>}>
       {adviceFor(real)}{' '}
       {real.at !== undefined && (
         <>
@@ -87,24 +89,24 @@ export function RealReading({ real, children }: RealReadingProps) {
         </>
       )}
       {children}
-    </Reading>
+    </ViewHeading>
   )
 }
 
-function SimulatedReading({ told, failures }: ToldWithFailures) {
-  const { status, message, route, api, url } = told
-  const refusal = told.plugins.find(({ outcome }) => outcome === 'refuses')
-  const sentence =
+function SimulatedHeading({ explanation, failures }: WithExplanationAndFailures) {
+  const { status, message, route, api, url } = explanation
+  const rejectingPlugin = explanation.plugins.find(({ outcome }) => outcome === 'refuses')
+  const headline =
     failures && hasManyErrors(failures) ? (
       <>
-        {receiverOf(told)} should receive it. <br />
+        {receiverOf(explanation)} should receive it. <br />
         <span class="fail">{percent(failures.errors, failures.requests)} of recent requests failed.</span>
       </>
     ) : (
-      <span class={(status ?? 0) >= 400 ? 'fail' : undefined}>{sentenceOf(told)}</span>
+      <span class={(status ?? 0) >= 400 ? 'fail' : undefined}>{describeOutcome(explanation)}</span>
     )
   return (
-    <Reading title="Explain" sentence={sentence}>
+    <ViewHeading title="Explain" headline={headline}>
       {route && (
         <>
           The route <a href={href(`/routes/${route.id}`)}>{nameIn(route)}</a> matches.{' '}
@@ -113,30 +115,30 @@ function SimulatedReading({ told, failures }: ToldWithFailures) {
       {api && `The Kong 0.8 API ${nameIn(api)} matches. `}
       {status === null ? (
         <>
-          The request is forwarded to <b>{url ?? told.target}</b>.{' '}
+          The request is forwarded to <b>{url ?? explanation.target}</b>.{' '}
         </>
       ) : (
         `The client would receive “${message}”. `
       )}
-      {refusal?.reason && `${capitalized(refusal.reason)}. `}
-      {describeDisabledPlugins(told).map((text) => `${text} `)}
-      <Advice told={told} />
+      {rejectingPlugin?.reason && `${capitalized(rejectingPlugin.reason)}. `}
+      {describeDisabledPlugins(explanation).map((text) => `${text} `)}
+      <Advice explanation={explanation} />
       {failures && <FailureNote failures={failures} />}
-    </Reading>
+    </ViewHeading>
   )
 }
 
-function sentenceOf(told: RequestExplanation): string {
-  const { outcome, status, plugins } = told
+function describeOutcome(explanation: RequestExplanation): string {
+  const { outcome, status, plugins } = explanation
   const isSure = plugins.every((plugin) => plugin.outcome !== 'unknown')
-  const who = stopperOf(told)?.name ?? 'Troop'
-  if (told.crowded_by) return `Troop sheds it because of the ${told.crowded_by}: ${status}`
-  const sentence = {
-    served: `${receiverOf(told)} ${isSure ? '' : 'probably '}receives the request`,
+  const who = terminatingPluginOf(explanation)?.name ?? 'Troop'
+  if (explanation.crowded_by) return `Troop sheds it because of the ${explanation.crowded_by}: ${status}`
+  const headline = {
+    served: `${receiverOf(explanation)} ${isSure ? '' : 'probably '}receives the request`,
     answered: `${who} responds with ${status}`,
     unmatched: `No route matches: ${status}`,
   }[outcome]
-  return sentence ?? `${who} rejects it with ${status}`
+  return headline ?? `${who} rejects it with ${status}`
 }
 
 function receiverOf({ service, target, url }: RequestExplanation): string | null {
@@ -147,23 +149,25 @@ function nameIn({ id, name }: Reference): string {
   return name ?? id.slice(0, 8)
 }
 
-function stopperOf({ plugins }: RequestExplanation): ExplainedPlugin | undefined {
+function terminatingPluginOf({ plugins }: RequestExplanation): ExplainedPlugin | undefined {
   return plugins.find(({ outcome }) => outcome === 'refuses' || outcome === 'answers')
 }
 
-function Advice({ told }: Told) {
-  const { url = '' } = place.value.query
-  const stopper = stopperOf(told)
-  const [group] = (stopper?.name === 'acl' ? (stopper.config.allow ?? []) : []) as string[]
+function Advice({ explanation }: WithExplanation) {
+  const { url = '' } = currentLocation.value.query
+  const terminatingPlugin = terminatingPluginOf(explanation)
+  const [group] = (
+    terminatingPlugin?.name === 'acl' ? (terminatingPlugin.config.allow ?? []) : []
+  ) as string[]
   const { hostname, pathname } = URL.canParse(url) ? new URL(url) : { hostname: '', pathname: '/' }
   return (
     <ForWriters kind={consumers}>
-      {group && told.consumer && (
-        <a href={href(`/consumers/${told.consumer.id}/acls/new`, { group })}>
-          Add {nameIn(told.consumer)} to {group}
+      {group && explanation.consumer && (
+        <a href={href(`/consumers/${explanation.consumer.id}/acls/new`, { group })}>
+          Add {nameIn(explanation.consumer)} to {group}
         </a>
       )}
-      {told.outcome === 'unmatched' && canWrite.value && (
+      {explanation.outcome === 'unmatched' && canWrite.value && (
         <a href={href('/routes/new', { hosts: hostname, paths: pathname })}>Add a route for this request</a>
       )}
     </ForWriters>
@@ -176,25 +180,25 @@ const pluginTexts: Readonly<Record<string, string>> = {
   skipped: 'would run next',
 }
 
-interface FlowProps extends ToldWithFailures {
+interface FlowProps extends WithExplanationAndFailures {
   readonly method: string
   /** Why the real request has failed. */
   readonly cause: string | undefined
 }
 
-function Flow({ told, method, cause, failures }: FlowProps) {
-  const { route, api, service, plugins, target, targets, status, message, url } = told
-  const stopper = stopperOf(told)
-  const stopsAt = stopper ? plugins.indexOf(stopper) : plugins.length
-  const out = targets.filter(({ isHealthy }) => !isHealthy).map(({ address }) => address)
+function Flow({ explanation, method, cause, failures }: FlowProps) {
+  const { route, api, service, plugins, target, targets, status, message, url } = explanation
+  const terminatingPlugin = terminatingPluginOf(explanation)
+  const stopsAt = terminatingPlugin ? plugins.indexOf(terminatingPlugin) : plugins.length
+  const unhealthy = targets.filter(({ isHealthy }) => !isHealthy).map(({ address }) => address)
   const standbys = targets.filter(({ isStandby }) => isStandby).map(({ address }) => address)
   const notes = [
-    ...(out.length > 0 ? [`unhealthy: ${listed(out)}`] : []),
+    ...(unhealthy.length > 0 ? [`unhealthy: ${listed(unhealthy)}`] : []),
     ...(standbys.length > 0 ? [`standby: ${listed(standbys)}`] : []),
     ...describeTargetZones(targets, listed),
   ]
   const response = cause ?? (message === null ? `refused it with ${status}` : `${status} “${message}”`)
-  const usualFailure = failures && failures.errors > failures.requests / 2 ? failures.last : undefined
+  const dominantFailure = failures && failures.errors > failures.requests / 2 ? failures.last : undefined
   const link = (path: string, { id, name }: Reference) =>
     route ? <a href={href(`/${path}/${id}`)}>{nameIn({ id, name })}</a> : name
   const step = (state: string | undefined, name: ComponentChildren, text: string) => (
@@ -228,18 +232,18 @@ function Flow({ told, method, cause, failures }: FlowProps) {
       })}
       {status === null
         ? step(
-            usualFailure && 'stop',
+            dominantFailure && 'stop',
             target,
-            usualFailure
-              ? `recently, ${causeOf(usualFailure)}`
+            dominantFailure
+              ? `recently, ${causeOf(dominantFailure)}`
               : [`receives ${method} ${url?.replace(/^\w+:\/\/[^/]*/, '') ?? 'requests'}`, ...notes].join(
                   '; ',
                 ),
           )
         : step(
-            stopper ? 'off' : 'stop',
+            terminatingPlugin ? 'off' : 'stop',
             service ? link('services', service) : 'no service',
-            stopper ? 'would receive it' : response,
+            terminatingPlugin ? 'would receive it' : response,
           )}
     </ol>
   )
@@ -254,13 +258,13 @@ const conditions: Readonly<Record<string, readonly string[]>> = {
   priority: [],
 }
 
-/** So many of the closest routes stand below the one that matches. */
-const closeMax = 6
+/** How many of the closest routes are initially listed below the matching one. */
+const maxCloseMatches = 6
 
-function Comparison({ told: { route, reason, close } }: Told) {
+function Comparison({ explanation: { route, reason, close } }: WithExplanation) {
   const [showsAll, setShowsAll] = useState(false)
   const columns = Object.values(conditions)
-  const reachOf = ({ lacks }: CloseMatch) =>
+  const matchedConditionCount = ({ lacks }: CloseMatch) =>
     (columns.findIndex((names) => names.includes(lacks)) + columns.length) % columns.length
   const passed = (count: number) =>
     columns.slice(0, count).map((names) => (
@@ -299,8 +303,8 @@ function Comparison({ told: { route, reason, close } }: Told) {
             </tr>
           )}
           {close
-            .toSorted((one, other) => reachOf(other) - reachOf(one))
-            .slice(0, showsAll ? undefined : closeMax)
+            .toSorted((one, other) => matchedConditionCount(other) - matchedConditionCount(one))
+            .slice(0, showsAll ? undefined : maxCloseMatches)
             .map((match) => (
               <tr key={(match.route ?? match.api)?.id}>
                 <th scope="row">
@@ -312,15 +316,15 @@ function Comparison({ told: { route, reason, close } }: Told) {
                     )}
                   </b>
                 </th>
-                {passed(reachOf(match))}
-                <td class="off" colSpan={columns.length - reachOf(match)}>
+                {passed(matchedConditionCount(match))}
+                <td class="off" colSpan={columns.length - matchedConditionCount(match)}>
                   {match.reason}
                 </td>
               </tr>
             ))}
         </tbody>
       </table>
-      {!showsAll && close.length > closeMax && (
+      {!showsAll && close.length > maxCloseMatches && (
         <button type="button" class="plain" onClick={() => setShowsAll(true)}>
           Show all {close.length}
         </button>

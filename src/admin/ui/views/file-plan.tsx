@@ -7,12 +7,12 @@ import type {
   ReportedError,
 } from '../../../reports/configuration-change.ts'
 import { DiffLines } from '../parts/diff.tsx'
-import { Section } from '../parts/reading.tsx'
+import { Section } from '../parts/view-heading.tsx'
 import { reportedDifference } from '../words/differences.ts'
-import { capitalized, listed, whole } from '../words/numbers.ts'
+import { capitalized, formatInteger, listed } from '../words/numbers.ts'
 
-/** A plan can have 20,000 rows. */
-const stepRows = 100
+/** How many rows are shown at first, since a plan can have 20,000. */
+const initialRows = 100
 
 /** Deletes come first, since they need the closest look. */
 const titles = {
@@ -21,10 +21,10 @@ const titles = {
   create: ['To create', 'Created'],
 } as const
 
-/** `create 2 and delete 1 entity` */
+/** Summarizes a plan, e.g. `create 2 and delete 1 entity`. */
 export function effectOf(report: ConfigurationReport): string {
   const counts = Object.entries({ create: report.create, change: report.update, delete: report.delete })
-  const parts = counts.flatMap(([verb, count]) => (count > 0 ? `${verb} ${whole(count)}` : []))
+  const parts = counts.flatMap(([verb, count]) => (count > 0 ? `${verb} ${formatInteger(count)}` : []))
   const noun = counts.findLast(([, count]) => count > 0)?.[1] === 1 ? 'entity' : 'entities'
   return parts.length > 0 ? `${listed(parts)} ${noun}` : 'change nothing'
 }
@@ -104,10 +104,10 @@ interface RowsProps<Row> {
 }
 
 function Rows<Row>({ title, rows, cells }: RowsProps<Row>) {
-  const [count, setCount] = useState(stepRows)
+  const [count, setCount] = useState(initialRows)
   if (rows.length === 0) return null
   return (
-    <Section title={title} note={whole(rows.length)}>
+    <Section title={title} note={formatInteger(rows.length)}>
       <table class="list plan">
         <tbody>
           {rows.slice(0, count).map((row, i) => (
@@ -117,7 +117,7 @@ function Rows<Row>({ title, rows, cells }: RowsProps<Row>) {
       </table>
       {count < rows.length && (
         <button type="button" class="plain" onClick={() => setCount(count * 4)}>
-          Show more ({whole(rows.length - count)} remaining)
+          Show more ({formatInteger(rows.length - count)} remaining)
         </button>
       )}
     </Section>

@@ -5,10 +5,10 @@ import { useEffect, useState } from 'preact/hooks'
 import type { JsonObject } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
 import type { ConfigurationReport } from '../../../reports/configuration-change.ts'
-import { EndButton, useAction, WriteFailure } from '../parts/buttons.tsx'
+import { ConfirmButton, useAction, WriteFailure } from '../parts/buttons.tsx'
 import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
 import { ForWriters } from '../parts/for-writers.tsx'
-import { Bones, Failure, Reading } from '../parts/reading.tsx'
+import { Failure, LoadingSkeleton, ViewHeading } from '../parts/view-heading.tsx'
 import { RequestFailed } from '../state/admin-client.ts'
 import { nodes } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
@@ -23,7 +23,7 @@ const bytesMax = 10 * 2 ** 20
 
 const chosenFiles = signal<readonly File[]>([])
 
-/** Files can be dropped on any view. Returns a function that ends this. */
+/** Files can be dropped on any view. Returns a function that removes the listeners. */
 export function acceptDroppedFiles(): () => void {
   const ending = new AbortController()
   const accept = (event: DragEvent) => {
@@ -45,7 +45,7 @@ interface Options {
 }
 
 interface Plan {
-  /** The files and options that it was made for. */
+  /** The files and options that the plan was computed from. */
   readonly inputs: readonly unknown[]
   readonly body: JsonObject
   /** Names of the variables in the files. */
@@ -63,7 +63,7 @@ export function FileView() {
   })
   const [done, setDone] = useState<{ readonly plan: Plan; readonly delivery: Delivery }>()
   const { data: plan, error } = useLoad(
-    async () => (files.length > 0 ? makePlan(files, options) : undefined),
+    async () => (files.length > 0 ? requestPlan(files, options) : undefined),
     [files, options],
   )
   // The browser can't read a file again that has changed since it was chosen.
@@ -89,22 +89,22 @@ export function FileView() {
       </>
     )
   const current = plan?.inputs[0] === files && plan.inputs[1] === options && !error ? plan : undefined
-  const sentence = current
-    ? sentenceOf(names, current.report)
+  const headline = current
+    ? headlineOf(names, current.report)
     : error
       ? `${names} cannot be applied`
       : `Reading ${names}`
   return (
     <>
-      <Reading title="File" sentence={files.length === 0 ? 'Apply a configuration file' : sentence}>
+      <ViewHeading title="File" headline={files.length === 0 ? 'Apply a configuration file' : headline}>
         Drop Kong or decK files anywhere on this page.{' '}
         {canWrite.value
           ? 'They are applied as a single change, and nothing is saved until you confirm.'
           : 'This token cannot apply files, but you can preview their changes, except for secrets.'}
-      </Reading>
+      </ViewHeading>
       <OptionFields options={options} variables={plan?.variables ?? []} onChange={setOptions} />
       <Failure error={error} />
-      {files.length > 0 && !current && !error && <Bones what="The plan" />}
+      {files.length > 0 && !current && !error && <LoadingSkeleton what="The plan" />}
       {current && (
         <>
           <FileErrors report={current.report} />
@@ -113,7 +113,7 @@ export function FileView() {
             <ApplyBar
               plan={current}
               onDone={(delivery) => setDone({ plan: current, delivery })}
-              onOutdated={() => setOptions({ ...options })}
+              onReplan={() => setOptions({ ...options })}
             />
           </ForWriters>
         </>
@@ -122,7 +122,7 @@ export function FileView() {
   )
 }
 
-async function makePlan(chosen: readonly File[], options: Options): Promise<Plan> {
+async function requestPlan(chosen: readonly File[], options: Options): Promise<Plan> {
   if (chosen.reduce((sum, { size }) => sum + size, 0) > bytesMax)
     throw new RequestFailed(413, { message: 'The files exceed the 10 MB limit' })
   const files = await Promise.all(chosen.map(readFile))
@@ -140,18 +140,18 @@ async function makePlan(chosen: readonly File[], options: Options): Promise<Plan
 }
 
 async function readFile(file: File): Promise<{ readonly name: string; readonly text: string }> {
-  const refuse = (reason: string) =>
+  const reject = (reason: string) =>
     Promise.reject(new RequestFailed(400, { message: `${file.name} ${reason}` }))
   const bytes = await file
     .arrayBuffer()
-    .catch(() => refuse('cannot be read: it is a directory, or it has changed since you selected it'))
+    .catch(() => reject('cannot be read: it is a directory, or it has changed since you selected it'))
   return {
     name: file.name,
-    text: decodeText(new Uint8Array(bytes)) ?? (await refuse('is neither UTF-8 nor UTF-16')),
+    text: decodeText(new Uint8Array(bytes)) ?? (await reject('is neither UTF-8 nor UTF-16')),
   }
 }
 
-function sentenceOf(names: string, report: ConfigurationReport) {
+function headlineOf(names: string, report: ConfigurationReport) {
   if (report.errors.length > 0)
     return <span class="fail">{`${names}: ${counted(report.errors.length, 'error')}`}</span>
   return `${names} would ${effectOf(report)}`
@@ -166,7 +166,7 @@ interface OptionProps {
 function OptionFields({ options, variables, onChange }: OptionProps) {
   const choose = ({ currentTarget: input }: { currentTarget: HTMLInputElement }) => {
     chosenFiles.value = [...(input.files ?? [])]
-    // The same file can be chosen again after it was corrected.
+    // Reset the input, so that the same file can be chosen again after it was corrected.
     input.value = ''
   }
   const flag = (name: 'prune' | 'skip_unknown', label: string) => (
@@ -231,30 +231,30 @@ function OptionFields({ options, variables, onChange }: OptionProps) {
 interface ApplyProps {
   readonly plan: Plan
   readonly onDone: (delivery: Delivery) => void
-  readonly onOutdated: () => void
+  readonly onReplan: () => void
 }
 
-function ApplyBar({ plan: { body, report }, onDone, onOutdated }: ApplyProps) {
+function ApplyBar({ plan: { body, report }, onDone, onReplan }: ApplyProps) {
   const { isBusy, error, run } = useAction()
-  const [refusal, setRefusal] = useState<string>()
+  const [failure, setFailure] = useState<string>()
   const apply = async () => {
     const reply = await postForReport('/config/apply', { ...body, planned_at: report.position })
-    const [refused] = reply.body.errors
-    if (refused)
-      setRefusal(
-        `${reply.body.outcome === 'unknown' ? 'The change may or may not have been applied' : 'Not applied'}: ${refused.message}`,
+    const [firstError] = reply.body.errors
+    if (firstError)
+      setFailure(
+        `${reply.body.outcome === 'unknown' ? 'The change may or may not have been applied' : 'Not applied'}: ${firstError.message}`,
       )
     else onDone(await deliveryOf(reply.headers))
   }
   if (report.errors.length > 0 || report.changes.length === 0) return null
   const label = `Apply to ${counted(nodes.value.length, 'node')}`
-  if (refusal)
+  if (failure)
     return (
       <div class="save">
         <p class="fail" role="alert">
-          <b>× {refusal}.</b>
+          <b>× {failure}.</b>
         </p>
-        <button type="button" class="first" onClick={onOutdated}>
+        <button type="button" class="first" onClick={onReplan}>
           Plan again
         </button>
       </div>
@@ -266,9 +266,9 @@ function ApplyBar({ plan: { body, report }, onDone, onOutdated }: ApplyProps) {
         <WriteFailure error={error} />
       </div>
       {report.delete > 0 ? (
-        <EndButton label={label} verb="Apply and delete" act={apply}>
+        <ConfirmButton label={label} verb="Apply and delete" act={apply}>
           <b class="fail">Delete {counted(report.delete, 'entity')}?</b>
-        </EndButton>
+        </ConfirmButton>
       ) : (
         <button type="button" class="first" aria-busy={isBusy || undefined} onClick={() => run(apply)}>
           {label}

@@ -7,44 +7,44 @@ import { readFields } from '../forms/schema.ts'
 import { kindOfTable, pathOf, plugins } from '../kinds.ts'
 import {
   Arrivals,
-  gotAtStart,
   hasChange,
   isLate,
-  isOnItsWay,
+  isPropagating,
   slowestMs,
   untimedNodes,
+  wasLoadedAtStartup,
 } from '../parts/arrivals.tsx'
 import { readChange } from '../parts/delivery.tsx'
 import { DiffTable } from '../parts/diff.tsx'
 import { ForWriters } from '../parts/for-writers.tsx'
-import { Failure, Pending, Reading, Section, Time } from '../parts/reading.tsx'
 import { Shortened } from '../parts/shortened.tsx'
 import { TableHead } from '../parts/table-head.tsx'
+import { Failure, Pending, Section, Time, ViewHeading } from '../parts/view-heading.tsx'
 import { read } from '../state/admin-client.ts'
 import { nodes, revision } from '../state/cluster.ts'
-import { useHeld, useLoad } from '../state/loading.ts'
-import { href, hrefWith, place } from '../state/page-location.ts'
+import { useFrozenWhileActive, useLoad } from '../state/loading.ts'
+import { currentLocation, href, hrefWith } from '../state/page-location.ts'
 import { authorOf, summarize, summarizeEvent } from '../words/change-summary.ts'
 import { differencesOf, isSame, labelOf } from '../words/differences.ts'
 import { parseFilter } from '../words/filter.ts'
 import { nodeName } from '../words/node-name.ts'
-import { ago, counted, dayOf, duration, whole } from '../words/numbers.ts'
+import { ago, counted, duration, formatDay, formatInteger } from '../words/numbers.ts'
 import { changedUser, userDifferences, usersTable } from '../words/user-change.ts'
 import { ChangeCounts } from './change-counts.tsx'
 
-const pageChanges = 100
+const changesPerPage = 100
 /** Rows of one transaction that are shown at once. */
-const pageEvents = 8
+const eventsPerPage = 8
 
 export function HistoryView() {
-  const { q = '', before, change: chosen } = place.value.query
+  const { q = '', before, change: chosen } = currentLocation.value.query
   const key = `${before} ${q}`
   const list = useLoad(
     async () => ({ key, ...(await readChanges(q, before)) }),
     [key, revision.value],
-    ({ data }) => (isOnItsWay(data[0]) ? 200 : undefined),
+    ({ data }) => (isPropagating(data[0]) ? 200 : undefined),
   )
-  const { shown, events, release } = useHeld(list.data, list.data?.key)
+  const { shown, events, release } = useFrozenWhileActive(list.data, list.data?.key)
   const listed =
     chosen === undefined ? shown?.data[0] : shown?.data.find(({ position }) => position === Number(chosen))
   const detail = useLoad(async () => {
@@ -57,9 +57,9 @@ export function HistoryView() {
 
   const change =
     detail.data && (listed?.position === detail.data.change.position ? listed : detail.data.change)
-  const waiting =
+  const newChangeCount =
     list.data?.data.filter(({ position }) => position > (shown.data[0]?.position ?? 0)).length ?? 0
-  const days = [...Map.groupBy(withoutRepeatedResets(shown.data), ({ event }) => dayOf(event.at))]
+  const days = [...Map.groupBy(withoutRepeatedResets(shown.data), ({ event }) => formatDay(event.at))]
   return (
     <>
       {change && detail.data ? (
@@ -70,19 +70,19 @@ export function HistoryView() {
           events={detail.data.events}
         />
       ) : (
-        <Reading
+        <ViewHeading
           title="History"
-          sentence={chosen ? `Change ${chosen} is not in the change log` : `No changes match “${q}”`}
+          headline={chosen ? `Change ${chosen} is not in the change log` : `No changes match “${q}”`}
         >
           <code>log.keep_days</code> and <code>log.keep_events</code> control how long changes are kept.{' '}
           <a href={href('/history')}>View all changes</a>
-        </Reading>
+        </ViewHeading>
       )}
       <Failure error={list.error ?? detail.error} />
       {days.map(([day, changes], i) => {
-        const more = i === 0 && waiting > 0 && (
+        const more = i === 0 && newChangeCount > 0 && (
           <button type="button" class="plain" onClick={release}>
-            {counted(waiting, 'new change')}
+            {counted(newChangeCount, 'new change')}
           </button>
         )
         return (
@@ -121,7 +121,7 @@ export function HistoryView() {
 
 /**
  * Each migration is an event, and a new gateway begins with a dozen of them. Only the newest reset of a
- * series is shown. An activation of the keyring is a reset too, but has a `new` row and is always shown.
+ * series is shown. A keyring activation is a reset too, but has a `new` row and is always shown.
  */
 function withoutRepeatedResets(changes: readonly Change[]): readonly Change[] {
   const isReset = (change: Change | undefined) => change?.event.operation === 'reset' && !change.event.new
@@ -130,18 +130,18 @@ function withoutRepeatedResets(changes: readonly Change[]): readonly Change[] {
 
 /**
  * Reads pages until one has a match, since each request searches only a part of the log. Sign-ins are hidden
- * unless there is a search text.
+ * unless there is a search term.
  */
 async function readChanges(text: string, before: string | undefined): Promise<ChangeList> {
   const { words: search, named } = parseFilter(text, ['by'])
   const query = {
     search,
     actor: named.by?.[0],
-    size: pageChanges,
+    size: changesPerPage,
     hide_sign_ins: text.trim() === '' || undefined,
   }
   let page = await read<ChangeList>('/cluster/changes', { ...query, before })
-  while (page.data.length === 0 && page.before !== null && (place.peek().query.q ?? '') === text)
+  while (page.data.length === 0 && page.before !== null && (currentLocation.peek().query.q ?? '') === text)
     page = await read<ChangeList>('/cluster/changes', { ...query, before: page.before })
   return page
 }
@@ -150,7 +150,7 @@ async function readChanges(text: string, before: string | undefined): Promise<Ch
 type RowEvent = ShownEvent & { readonly defaults: readonly string[] }
 
 async function readEvents({ first, position, event }: Change, from: number): Promise<readonly RowEvent[]> {
-  const query = { since: from - 1, size: Math.min(pageEvents, position - from + 1) }
+  const query = { since: from - 1, size: Math.min(eventsPerPage, position - from + 1) }
   const events =
     first === position
       ? [event]
@@ -183,7 +183,7 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
   )
   return (
     <>
-      <Reading title="History" sentence={heading} />
+      <ViewHeading title="History" headline={heading} />
       <section class="two" aria-label={`Change ${position}`}>
         <div>
           <div class="head">
@@ -204,7 +204,7 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
             )}
           </div>
           {events[0]?.message && <p>“{events[0].message}”</p>}
-          {position - first >= pageEvents && <ChangeCounts change={change} />}
+          {position - first >= eventsPerPage && <ChangeCounts change={change} />}
           {shown.map((one) => (
             <RowChange key={one.position} event={one} hasHeading={first < position} />
           ))}
@@ -214,7 +214,7 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
               <button
                 type="button"
                 disabled={start <= first}
-                onClick={() => setFrom(Math.max(first, start - pageEvents))}
+                onClick={() => setFrom(Math.max(first, start - eventsPerPage))}
               >
                 Previous entities
               </button>
@@ -222,7 +222,8 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
                 Next entities
               </button>
               <span class="soft">
-                {whole(start - first + 1)} to {whole(end - first + 1)} of {whole(position - first + 1)}
+                {formatInteger(start - first + 1)} to {formatInteger(end - first + 1)} of{' '}
+                {formatInteger(position - first + 1)}
               </span>
             </p>
           )}
@@ -230,7 +231,7 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
         <div>
           <div class="head">
             <h2>
-              Applied on {reachOf(change)} nodes{ms !== undefined && `${timed} in ${duration(ms)}`}
+              Applied on {appliedNodeCounts(change)} nodes{ms !== undefined && `${timed} in ${duration(ms)}`}
             </h2>
           </div>
           <Arrivals change={change} changes={changes} />
@@ -302,7 +303,7 @@ async function readDefaultLabels({ entity, old, new: row }: ShownEvent): Promise
     .map(({ path }) => labelOf(path))
 }
 
-function reachOf(change: Change): string {
+function appliedNodeCounts(change: Change): string {
   return `${nodes.value.filter((node) => hasChange(node, change)).length} of ${nodes.value.length}`
 }
 
@@ -320,7 +321,7 @@ function HistoryRow({ change, changes, isChosen }: ChangeProps & { readonly isCh
   const { subject, noun, detail } = summarize(change)
   const ms = untimedNodes(change).length > 0 ? undefined : slowestMs(change)
   const isMissingOnNode = nodes.value.some((node) => node.status === 'failed' && !hasChange(node, change))
-  const wasAway = untimedNodes(change).some((node) => gotAtStart(node, change))
+  const wasLoadedOnStartup = untimedNodes(change).some((node) => wasLoadedAtStartup(node, change))
   const wasLate =
     ms !== undefined && Object.entries(change.nodes).some(([node, ms]) => isLate(node, ms, changes))
   return (
@@ -341,11 +342,11 @@ function HistoryRow({ change, changes, isChosen }: ChangeProps & { readonly isCh
       <td class="wide">{authorOf(change.event) ?? <span class="soft">none</span>}</td>
       <td class={isMissingOnNode ? 'n wide fail' : 'n wide'}>
         {isMissingOnNode && '× '}
-        {reachOf(change)}
+        {appliedNodeCounts(change)}
       </td>
       <td class={`n wide ${ms === undefined ? 'soft' : wasLate ? 'warn' : ''}`}>
         {wasLate && '! '}
-        {ms === undefined ? (wasAway ? 'at startup' : 'unknown') : duration(ms)}
+        {ms === undefined ? (wasLoadedOnStartup ? 'at startup' : 'unknown') : duration(ms)}
       </td>
     </tr>
   )

@@ -6,17 +6,17 @@ import { asFailure, type RowList, read } from '../state/admin-client.ts'
 import type { Query } from '../state/page-location.ts'
 import { type Filter, parseFilter } from '../words/filter.ts'
 
-export const pageRows = 100
+export const rowsPerPage = 100
 
 /** The rows from `offset` on. */
 export interface RowWindow extends RowList {
   readonly offset: number
   readonly filter: Filter
-  /** The names of the plugins for all requests, in a list of routes. Its rows leave them out. */
+  /** In a list of routes: the names of the global plugins, which the individual rows omit. */
   readonly globalPlugins: readonly string[]
 }
 
-/** @param pages  the numbers of the first and the last, from 0 */
+/** @param pages  the first and last page number, counting from 0 */
 export async function readWindow(
   kind: Kind,
   text: string,
@@ -39,13 +39,13 @@ export async function readWindow(
   const readPage = async (page: number): Promise<RowList> => {
     const list = await read<RowList>(`${prefix}/${kind.path}`, {
       ...query,
-      offset: page * pageRows,
-      size: pageRows,
+      offset: page * rowsPerPage,
+      size: rowsPerPage,
     })
     return kind === routes ? { ...list, data: await withPlugins(list.data) } : list
   }
   const [first, last] = pages
-  const offset = first * pageRows
+  const offset = first * rowsPerPage
   try {
     const [globalPlugins, ...lists] = await Promise.all([
       kind === routes ? readGlobalPlugins() : [],
@@ -54,7 +54,7 @@ export async function readWindow(
     const data = lists.flatMap(({ data }) => data)
     return { data, total: lists[0]?.total ?? 0, offset, filter, globalPlugins }
   } catch (error) {
-    // The name of the owner may be half typed.
+    // The name of the owner may be only partly typed so far.
     if (owner && asFailure(error).status === 404)
       return { data: [], total: 0, offset, filter, globalPlugins: [] }
     throw error

@@ -7,25 +7,25 @@ import { errorShareMax, hasManyErrors } from '../../../reports/traffic-terms.ts'
 import { type Kind, pathOf, pluralOf, routes, upstreams } from '../kinds.ts'
 import { ForWriters } from '../parts/for-writers.tsx'
 import { type Problem, ProblemNote, readProblems } from '../parts/problems.tsx'
-import { Failure, Pending, Reading } from '../parts/reading.tsx'
 import { Shortened } from '../parts/shortened.tsx'
+import { Failure, Pending, ViewHeading } from '../parts/view-heading.tsx'
 import { useVisibleRows } from '../parts/visible-rows.ts'
 import { read } from '../state/admin-client.ts'
 import { revision } from '../state/cluster.ts'
-import { live, useHeld, useLoad } from '../state/loading.ts'
-import { href, hrefWith, place } from '../state/page-location.ts'
+import { keepPolling, useFrozenWhileActive, useLoad } from '../state/loading.ts'
+import { currentLocation, href, hrefWith } from '../state/page-location.ts'
 import { readRouteTraffic } from '../state/route-traffic.ts'
 import { filterTerm } from '../words/filter.ts'
 import { nodeName } from '../words/node-name.ts'
-import { amount, capitalized, counted, listed, whole } from '../words/numbers.ts'
+import { capitalized, counted, formatAmount, formatInteger, listed } from '../words/numbers.ts'
 import { type Column, columnsOf, detailOf, explainLinkOf, type LiveData } from './columns.tsx'
-import { pageRows, type RowWindow, readWindow } from './list-rows.ts'
+import { type RowWindow, readWindow, rowsPerPage } from './list-rows.ts'
 
 /** Browsers limit the height of a document. */
-const rowsMax = 100_000
-/** The other tags appear on request. */
-const tagsMax = 8
-/** If a name is longer, the columns with names take room from the others. */
+const maxRows = 100_000
+/** How many tags are shown until the user asks for more. */
+const maxTags = 8
+/** If a name is longer, the columns with names take space from the others. */
 const shortNameMax = 20
 
 interface TagCounts {
@@ -34,26 +34,27 @@ interface TagCounts {
 }
 
 export function ListView({ kind }: { readonly kind: Kind }) {
-  const { q = '', sort = kind === routes ? 'traffic' : '' } = place.value.query
+  const { q = '', sort = kind === routes ? 'traffic' : '' } = currentLocation.value.query
   const { body, from, to } = useVisibleRows()
-  const liveData = useLoad(() => readLiveData(kind), [revision.value], live)
+  const liveData = useLoad(() => readLiveData(kind), [revision.value], keepPolling)
   const counts = useLoad(() => read<TagCounts>(`/tag-counts/${kind.entity}`), [revision.value])
-  const allProblems = useLoad(readProblems, [revision.value], live).data ?? []
+  const allProblems = useLoad(readProblems, [revision.value], keepPolling).data ?? []
   const problems = allProblems.filter(({ entity }) => entity === kind.entity)
-  const pages = [Math.floor(from / pageRows), Math.floor((to - 1) / pageRows)] as const
+  const pages = [Math.floor(from / rowsPerPage), Math.floor((to - 1) / rowsPerPage)] as const
   const key = [q, sort, ...pages].join()
-  // The order changes with the routes that have errors, or any traffic at all.
-  const order = `${loudRoutes(liveData.data).sort()} ${liveData.data?.traffic?.size}`
+  // Reload the rows when their order may change: when the set of failing routes, or the number of routes with
+  // traffic, changes.
+  const order = `${failingRouteIds(liveData.data).sort()} ${liveData.data?.traffic?.size}`
   const rows = useLoad(
     async () => ({ key, ...(await readWindow(kind, q, sort, pages)) }),
     [key, revision.value, order],
   )
-  const { shown, events, release } = useHeld(rows.data, rows.data?.key)
+  const { shown, events, release } = useFrozenWhileActive(rows.data, rows.data?.key)
   const error = rows.error ?? counts.error
   if (!shown || !counts.data || !(liveData.data ?? liveData.error))
     return <Pending error={error} what={`The list of ${pluralOf(kind)}`} />
 
-  const total = Math.min(shown.total, rowsMax)
+  const total = Math.min(shown.total, maxRows)
   const start = Math.min(from, Math.max(0, total - 1))
   const indexes = Array.from({ length: Math.max(0, Math.min(to, total) - start) }, (_, i) => start + i)
   const columns = [
@@ -62,15 +63,15 @@ export function ListView({ kind }: { readonly kind: Kind }) {
     ...(columnsOf[kind.entity] ?? []),
   ]
   const widths = shown.data.some((row) => kind.nameOf(row).length > shortNameMax) ? 'long-names' : ''
-  const isOutdated =
+  const isStale =
     JSON.stringify([shown.total, shown.data]) !== JSON.stringify([rows.data?.total, rows.data?.data])
   return (
     <>
-      <ListReading kind={kind} rows={shown} all={counts.data.total} live={liveData.data ?? {}} />
+      <ListHeading kind={kind} rows={shown} all={counts.data.total} live={liveData.data ?? {}} />
       <TagLinks kind={kind} counts={counts.data} chosen={shown.filter.named.tag ?? []} />
       <section aria-label={capitalized(pluralOf(kind))} class="rows">
         <p class="waiting" role="status">
-          {isOutdated && (
+          {isStale && (
             <button type="button" class="plain" onClick={release}>
               Show the updated list
             </button>
@@ -109,7 +110,7 @@ export function ListView({ kind }: { readonly kind: Kind }) {
         {total === 0 && <NothingFound kind={kind} text={q} />}
         {total > 0 && (
           <p class="under">
-            {shown.total > total ? `The first ${whole(total)} of ` : ''}
+            {shown.total > total ? `The first ${formatInteger(total)} of ` : ''}
             {counted(shown.total, kind.noun)}.{' '}
             {sort === 'traffic' && `Routes with more than ${errorShareMax * 100}% errors are listed first.`}{' '}
             {kind === routes && (
@@ -145,43 +146,43 @@ async function readLiveData(kind: Kind): Promise<LiveData> {
 }
 
 /** Returns the ids of the routes with errors. */
-function loudRoutes(live: LiveData | undefined): string[] {
-  return [...(live?.traffic?.keys() ?? [])].filter((id) => isLoud(id, live))
+function failingRouteIds(live: LiveData | undefined): string[] {
+  return [...(live?.traffic?.keys() ?? [])].filter((id) => isFailingRoute(id, live))
 }
 
-function isLoud(id: string, live: LiveData | undefined): boolean {
+function isFailingRoute(id: string, live: LiveData | undefined): boolean {
   const recent = live?.traffic?.get(id)
   return recent !== undefined && hasManyErrors(recent)
 }
 
-interface ListReadingProps {
+interface ListHeadingProps {
   readonly kind: Kind
   readonly rows: RowWindow
   readonly all: number
   readonly live: LiveData
 }
 
-function ListReading({ kind, rows: { total, filter, globalPlugins }, all, live }: ListReadingProps) {
-  const loud = loudRoutes(live).length
+function ListHeading({ kind, rows: { total, filter, globalPlugins }, all, live }: ListHeadingProps) {
+  const failingCount = failingRouteIds(live).length
   const health = [...(live.health?.values() ?? [])]
   const impaired = health.filter(({ unhealthy, failing }) => unhealthy.length + failing.length > 0)
   const state = health.some(({ failing }) => failing.length > 0) ? 'failing' : 'unhealthy'
   const { rate = 0, unanswered = [] } = live
   const isFiltered = filter.words !== '' || Object.keys(filter.named).length > 0
-  const sentence =
-    loud > 0
-      ? `${counted(loud, 'route')} ${loud === 1 ? 'is' : 'are'} returning errors`
+  const headline =
+    failingCount > 0
+      ? `${counted(failingCount, 'route')} ${failingCount === 1 ? 'is' : 'are'} returning errors`
       : impaired.length > 0
         ? `${counted(impaired.length, 'upstream')} ${impaired.length === 1 ? 'has' : 'have'} ${state} targets`
         : counted(all, kind.noun)
   return (
-    <Reading title={capitalized(pluralOf(kind))} sentence={sentence}>
+    <ViewHeading title={capitalized(pluralOf(kind))} headline={headline}>
       {isFiltered
-        ? `${whole(total)} of ${counted(all, kind.noun)} ${total === 1 ? 'matches' : 'match'}. `
+        ? `${formatInteger(total)} of ${counted(all, kind.noun)} ${total === 1 ? 'matches' : 'match'}. `
         : `${purposes[kind.entity]} `}
       {kind === routes && (
         <>
-          The gateway is receiving <b>{amount(rate)} requests per second</b>.
+          The gateway is receiving <b>{formatAmount(rate)} requests per second</b>.
         </>
       )}
       {globalPlugins.length > 0 && (
@@ -192,7 +193,7 @@ function ListReading({ kind, rows: { total, filter, globalPlugins }, all, live }
       )}
       {impaired.length > 0 && <b>See {listed(impaired.map(({ name }) => name))}.</b>}
       {unanswered.length > 0 && ` Data from ${listed(unanswered.map(nodeName))} is missing.`}
-    </Reading>
+    </ViewHeading>
   )
 }
 
@@ -221,11 +222,11 @@ function TagLinks({
   readonly chosen: readonly string[]
 }) {
   const [showsAll, setShowsAll] = useState(false)
-  const shown = counts.data.filter(({ tag }, i) => showsAll || i < tagsMax || chosen.includes(tag))
+  const shown = counts.data.filter(({ tag }, i) => showsAll || i < maxTags || chosen.includes(tag))
   return (
     <nav class="tags" aria-label="Tags">
-      <a href={hrefWith({ q: null })} aria-current={place.value.query.q ? undefined : 'true'}>
-        all <small>({whole(counts.total)})</small>
+      <a href={hrefWith({ q: null })} aria-current={currentLocation.value.query.q ? undefined : 'true'}>
+        all <small>({formatInteger(counts.total)})</small>
       </a>
       {shown.map(({ tag, rows }) => (
         <a
@@ -233,10 +234,10 @@ function TagLinks({
           href={hrefWith({ q: filterTerm('tag', tag) })}
           aria-current={chosen.includes(tag) ? 'true' : undefined}
         >
-          <Shortened text={tag} /> <small>({whole(rows)})</small>
+          <Shortened text={tag} /> <small>({formatInteger(rows)})</small>
         </a>
       ))}
-      {counts.data.length > tagsMax && (
+      {counts.data.length > maxTags && (
         <button type="button" class="plain" aria-expanded={showsAll} onClick={() => setShowsAll(!showsAll)}>
           {showsAll ? 'Fewer tags' : 'More tags'}
         </button>
@@ -282,7 +283,7 @@ function ListRow({ kind, index, row, problems, live }: ListRowProps) {
   const name = row ? kind.nameOf(row) : ''
   const detail = (row && detailOf[kind.entity]?.(row)) ?? ''
   return (
-    <tr aria-rowindex={index + 2} class={row && isLoud(String(row.id), live) ? 'loud' : undefined}>
+    <tr aria-rowindex={index + 2} class={row && isFailingRoute(String(row.id), live) ? 'loud' : undefined}>
       <th scope="row">
         {row ? (
           <a

@@ -1,11 +1,11 @@
 // The last requests of a route or a consumer, live.
 import { nodeStateText } from '../../../reports/request-record.ts'
-import { Section, Time } from '../parts/reading.tsx'
 import { RequestTable } from '../parts/request-table.tsx'
+import { Section, Time } from '../parts/view-heading.tsx'
 import { caller } from '../state/caller.ts'
-import { useHeld } from '../state/loading.ts'
+import { useFrozenWhileActive } from '../state/loading.ts'
 import type { Query } from '../state/page-location.ts'
-import { requestsMax, type Tail, useTail } from '../state/request-tail.ts'
+import { maxTailRequests, type Tail, useTail } from '../state/request-tail.ts'
 import { canWrite } from '../state/rights.ts'
 import { nodeName } from '../words/node-name.ts'
 import { counted } from '../words/numbers.ts'
@@ -13,7 +13,7 @@ import { counted } from '../words/numbers.ts'
 export function LiveRequests({ filter }: { readonly filter: Query }) {
   const { tail, isOn, start, stop } = useTail(filter)
   return (
-    <Section title="Requests" note={`the last ${requestsMax} completed requests, from all nodes`}>
+    <Section title="Requests" note={`the last ${maxTailRequests} completed requests, from all nodes`}>
       {canWrite.value || tail ? (
         <p class="live">
           <button type="button" onClick={isOn ? stop : start}>
@@ -39,9 +39,9 @@ function Phase({ tail: { phase, failure, received } }: { readonly tail: Tail }) 
   return received === 0 ? 'Watching. No requests yet.' : 'Watching.'
 }
 
-/** Notices of gaps and missing nodes stand below the table, so that a new notice does not move its rows. */
+/** Notices of gaps and missing nodes appear below the table, so that a new notice does not move its rows. */
 function Received({ tail }: { readonly tail: Tail }) {
-  const { shown, events, release } = useHeld(tail, tail.received === 0)
+  const { shown, events, release } = useFrozenWhileActive(tail, tail.received === 0)
   const waiting = tail.received - shown.received
   const lines = shown.requests
     .map((request, i) => ({ key: shown.received - i, at: Date.parse(request.time), request }))

@@ -1,19 +1,20 @@
 // The first step to a new plugin: all plugins in groups, each with its purpose.
 import { groupPlugins } from '../forms/plugin-groups.ts'
 import { readOfferedPlugins } from '../forms/schema.ts'
-import { Pending, Reading, Section } from '../parts/reading.tsx'
+import { Pending, Section, ViewHeading } from '../parts/view-heading.tsx'
 import { useLoad } from '../state/loading.ts'
-import { hrefWith, place } from '../state/page-location.ts'
+import { currentLocation, hrefWith } from '../state/page-location.ts'
 
 export function PluginChoice() {
   const { data, error } = useLoad(
-    () => readOfferedPlugins(['consumer', 'consumer_group'].some((name) => name in place.peek().query)),
+    () =>
+      readOfferedPlugins(['consumer', 'consumer_group'].some((name) => name in currentLocation.peek().query)),
     [],
   )
   if (!data) return <Pending error={error} what="The list of plugins" />
   return (
     <>
-      <Reading sentence="Choose a plugin" />
+      <ViewHeading headline="Choose a plugin" />
       {groupPlugins(data).map(({ title, plugins }) => (
         <Section key={title} title={title}>
           <ul class="choices">

@@ -3,16 +3,16 @@ import { useState } from 'preact/hooks'
 import type { Row } from '../../../base/json.ts'
 import { describeLimit, type PeriodUsage, type PeriodUsages } from '../../../model/limit-usage.ts'
 import { pathOf, plugins } from '../kinds.ts'
-import { EndButton } from '../parts/buttons.tsx'
+import { ConfirmButton } from '../parts/buttons.tsx'
 import { ForWriters } from '../parts/for-writers.tsx'
-import { Failure, Section } from '../parts/reading.tsx'
+import { Failure, Section } from '../parts/view-heading.tsx'
 import { request } from '../state/admin-client.ts'
 import { revision } from '../state/cluster.ts'
 import { readConsumerLimits } from '../state/consumer-limits.ts'
 import { useLoad } from '../state/loading.ts'
 import { href } from '../state/page-location.ts'
 import { nodeName } from '../words/node-name.ts'
-import { counted, listed, whole } from '../words/numbers.ts'
+import { counted, formatInteger, listed } from '../words/numbers.ts'
 import { pluginScope } from './columns.tsx'
 
 interface Usage {
@@ -21,20 +21,23 @@ interface Usage {
 }
 
 /** Each quota costs a request, which may go to all nodes. */
-const quotasAtOnce = 10
+const quotasPerPage = 10
 
-/** Reads run one at a time, so that a store that hangs cannot use up the browser's connections. */
+/** Reads run one at a time, so that an unresponsive counter store cannot use up the browser's connections. */
 const reads = { last: Promise.resolve() as Promise<unknown> }
 
 export function Quotas({ consumer }: { readonly consumer: Row }) {
   const { data, error } = useLoad(() => readConsumerLimits(consumer), [revision.value])
-  const [shownMax, setShownMax] = useState(quotasAtOnce)
+  const [shownMax, setShownMax] = useState(quotasPerPage)
   const [refreshes, setRefreshes] = useState(0)
   const all = data?.plugins ?? []
   if (all.length === 0 && !data?.isPartial && !error) return null
   const shown = all.slice(0, shownMax)
   return (
-    <Section title="Quotas" note={shown.length < all.length && `${shown.length} of ${whole(all.length)}`}>
+    <Section
+      title="Quotas"
+      note={shown.length < all.length && `${shown.length} of ${formatInteger(all.length)}`}
+    >
       <Failure error={error} />
       <ul class="quotas">
         {shown.map((plugin) => (
@@ -55,7 +58,7 @@ export function Quotas({ consumer }: { readonly consumer: Row }) {
           Refresh
         </button>
         {shown.length < all.length && (
-          <button type="button" onClick={() => setShownMax(shownMax + quotasAtOnce)}>
+          <button type="button" onClick={() => setShownMax(shownMax + quotasPerPage)}>
             Show more
           </button>
         )}
@@ -90,23 +93,23 @@ function ConsumerQuota({ plugin, consumer, refreshes }: QuotaProps) {
     const { headers } = await request('PATCH', path, { body: { spent: 0 } })
     setReset({ count: reset.count + 1, headers })
   }
-  const unread = data && laggingOf(data.headers)
-  const unreset = reset.headers && laggingOf(reset.headers)
+  const nodesNotRead = data && laggingOf(data.headers)
+  const nodesNotReset = reset.headers && laggingOf(reset.headers)
   return (
     <>
       <div>
         {error ? <p class="fail">× {error.message}.</p> : data && <Remaining usage={data.body} />}
-        {unread && <p class="warn">! The count is unknown on {unread}.</p>}
-        <p role="status" class={unreset ? 'fail' : 'soft'}>
-          {unreset
-            ? `× The reset was not confirmed by ${unreset}, so the old count may return. Reset it again later.`
+        {nodesNotRead && <p class="warn">! The count is unknown on {nodesNotRead}.</p>}
+        <p role="status" class={nodesNotReset ? 'fail' : 'soft'}>
+          {nodesNotReset
+            ? `× The reset was not confirmed by ${nodesNotReset}, so the old count may return. Reset it again later.`
             : reset.headers && 'The quota was reset.'}
         </p>
       </div>
       <ForWriters>
-        <EndButton key={reset.count} label="Reset" verb="Reset quota" act={act}>
+        <ConfirmButton key={reset.count} label="Reset" verb="Reset quota" act={act}>
           Set this consumer's usage to 0? This also affects limits that share the counter.
-        </EndButton>
+        </ConfirmButton>
       </ForWriters>
     </>
   )
@@ -122,9 +125,9 @@ function Remaining({ usage: { periods = {}, nodes } }: { readonly usage: Usage }
     <>
       {[...least].map(([name, { remaining, limit, reserved }]) => (
         <p key={name}>
-          {name}: <b class={remaining === 0 ? 'fail' : undefined}>{whole(remaining)}</b> of {whole(limit)}{' '}
-          left
-          {reserved > 0 && `, ${whole(reserved)} reserved`}
+          {name}: <b class={remaining === 0 ? 'fail' : undefined}>{formatInteger(remaining)}</b> of{' '}
+          {formatInteger(limit)} left
+          {reserved > 0 && `, ${formatInteger(reserved)} reserved`}
         </p>
       ))}
       {each.length > 1 && <p class="note">Lowest of {counted(each.length, 'node')} that count separately</p>}

@@ -1,5 +1,5 @@
-// A request that was really made, as the link of a refusal describes it. What became of it counts for more
-// than a simulation, which lacks its headers and knows nothing of connections and limits.
+// A real request, as described by a link from the list of rejected requests. Its actual outcome takes
+// priority over a simulation, which lacks its headers and cannot account for connections and limits.
 
 import type { ExplainedPlugin, RequestExplanation } from '../../../reports/request-explanation.ts'
 import type { RequestFailure } from '../../../reports/request-failure.ts'
@@ -8,12 +8,12 @@ import type { PageLocation } from '../state/page-location.ts'
 
 export interface RealRequest extends RequestFailure {
   readonly at: number | undefined
-  /** Its id. */
+  /** The id of the matched route. */
   readonly route: string | null
   readonly isInvalid: boolean
 }
 
-/** Returns undefined for a request that was typed. */
+/** Returns undefined for a request that was entered by hand. */
 export function realRequestOf({
   at,
   got,
@@ -38,29 +38,29 @@ export function realRequestOf({
 }
 
 /** False if the simulation takes another route, or lacks the plugin that ended the real request. */
-export function tookSameWay({ route, plugins }: RequestExplanation, real: RealRequest): boolean {
+export function tookSamePath({ route, plugins }: RequestExplanation, real: RealRequest): boolean {
   const hasPlugin = real.plugin === null || plugins.some(({ name }) => name === real.plugin)
   return hasPlugin && (route?.id ?? null) === real.route
 }
 
 /**
- * Returns the simulation, corrected so that it ends where the real request did. They must have taken the same
- * way.
+ * Returns the simulation, corrected so that it ends where the real request did. Both must have taken the same
+ * path.
  */
-export function endAsReal(told: RequestExplanation, real: RealRequest): RequestExplanation {
+export function withRealOutcome(explanation: RequestExplanation, real: RealRequest): RequestExplanation {
   const isForwarded = real.reason === notifyOnly
-  const stopsAt = isForwarded ? -1 : told.plugins.findIndex(({ name }) => name === real.plugin)
-  const plugins = told.plugins.map((plugin, i): ExplainedPlugin => {
+  const stopsAt = isForwarded ? -1 : explanation.plugins.findIndex(({ name }) => name === real.plugin)
+  const plugins = explanation.plugins.map((plugin, i): ExplainedPlugin => {
     if (real.reason === shed) return { ...plugin, outcome: 'skipped', reason: null }
     if (i === stopsAt) return { ...plugin, outcome: 'refuses' }
     return plugin.outcome === 'passes' ? plugin : { ...plugin, outcome: 'passes', reason: null }
   })
   const endsAlike =
-    told.status === real.status && told.plugins[stopsAt]?.outcome === plugins[stopsAt]?.outcome
+    explanation.status === real.status && explanation.plugins[stopsAt]?.outcome === plugins[stopsAt]?.outcome
   // The simulation lacks the headers, query and body, so it may violate another rule.
-  const message = endsAlike && !real.isInvalid ? told.message : null
+  const message = endsAlike && !real.isInvalid ? explanation.message : null
   return {
-    ...told,
+    ...explanation,
     plugins,
     status: isForwarded ? null : real.status,
     message,

@@ -1,12 +1,12 @@
-// The record of a request that was really made, from the link that `explainLink` has written.
+// Shows the details of a real request, read from the URL that `explainLink` built.
 import { Code } from '../parts/buttons.tsx'
-import { place } from '../state/page-location.ts'
+import { currentLocation } from '../state/page-location.ts'
 import { nodeName } from '../words/node-name.ts'
 import { duration } from '../words/numbers.ts'
 
 export function RequestFacts() {
-  const { id, node, ms, ...query } = place.value.query
-  // The links of versions before 0.5.0 have no record.
+  const { id, node, ms, ...query } = currentLocation.value.query
+  // Links from versions before 0.5.0 carry no details.
   if (!node) return null
   const facts = {
     'Request ID': id && <Code text={id} />,

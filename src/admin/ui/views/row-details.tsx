@@ -12,16 +12,16 @@ import { Code } from '../parts/buttons.tsx'
 import { Charts } from '../parts/charts.tsx'
 import { ForWriters } from '../parts/for-writers.tsx'
 import { OwnedRow } from '../parts/owned-row.tsx'
-import { Failure, Section } from '../parts/reading.tsx'
 import { Shortened } from '../parts/shortened.tsx'
 import { TableHead } from '../parts/table-head.tsx'
+import { Failure, Section } from '../parts/view-heading.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { proxyAddress, revision } from '../state/cluster.ts'
-import { live, useLoad } from '../state/loading.ts'
+import { keepPolling, useLoad } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
 import { href } from '../state/page-location.ts'
-import { shellWord } from '../words/curl.ts'
-import { amount, counted, percent, whole, withArticle } from '../words/numbers.ts'
+import { shellQuote } from '../words/curl.ts'
+import { counted, formatAmount, formatInteger, percent, withArticle } from '../words/numbers.ts'
 
 /** A longer table would push the sections below it out of reach. */
 const trafficRowsMax = 10
@@ -35,10 +35,10 @@ export function RowId({ row }: { readonly row: Row }) {
 }
 
 export function RouteTraffic({ route }: { readonly route: string }) {
-  const { data } = useLoad(() => read<Traffic>('/cluster/traffic', { route }), [], live)
+  const { data } = useLoad(() => read<Traffic>('/cluster/traffic', { route }), [], keepPolling)
   const sum = (of: 'requests' | 'errors' | 'client_errors') =>
     data?.minutes.reduce((sum, minute) => sum + minute[of], 0) ?? 0
-  const note = `${counted(sum('requests'), 'request')}: ${whole(sum('client_errors'))} returned 4xx, ${whole(sum('errors'))} returned 5xx`
+  const note = `${counted(sum('requests'), 'request')}: ${formatInteger(sum('client_errors'))} returned 4xx, ${formatInteger(sum('errors'))} returned 5xx`
   return (
     <>
       {data?.variants && <VariantTraffic variants={data.variants} />}
@@ -59,7 +59,7 @@ function VariantTraffic({ variants }: { readonly variants: Variants<TrafficFigur
           {Object.entries(variants).map(([name, figures]) => (
             <tr key={name}>
               <td>{name}</td>
-              <td class="n">{whole(figures.requests)}</td>
+              <td class="n">{formatInteger(figures.requests)}</td>
               <td class="n">{percent(figures.requests, all)}</td>
               <td class="n">{percent(figures.client_errors, figures.requests)}</td>
               <td class={hasManyErrors(figures) ? 'n fail' : 'n'}>
@@ -75,7 +75,7 @@ function VariantTraffic({ variants }: { readonly variants: Variants<TrafficFigur
 
 /**
  * Nodes keep their samples by route, so the charts are in the view of each route.
- * @param traffic  of the service's routes that had requests, those with errors first
+ * @param traffic  the figures for the service's routes that had requests, those with errors first
  */
 export function ServiceTraffic({ traffic }: { readonly traffic: readonly RouteFigures[] }) {
   const shown = traffic.slice(0, trafficRowsMax)
@@ -100,10 +100,10 @@ export function ServiceTraffic({ traffic }: { readonly traffic: readonly RouteFi
                   <Shortened text={nameOf(routes, route.id) || '…'} />
                 </a>
               </td>
-              <td class="n">{whole(route.requests)}</td>
+              <td class="n">{formatInteger(route.requests)}</td>
               <td class="n wide">{percent(route.client_errors, route.requests)}</td>
               <td class={hasManyErrors(route) ? 'n fail' : 'n'}>{percent(route.errors, route.requests)}</td>
-              <td class="n wide">{amount(route.p99_ms ?? 0)} ms</td>
+              <td class="n wide">{formatAmount(route.p99_ms ?? 0)} ms</td>
             </tr>
           ))}
         </tbody>
@@ -112,13 +112,13 @@ export function ServiceTraffic({ traffic }: { readonly traffic: readonly RouteFi
   )
 }
 
-/** @param text  of a key that was just saved */
+/** @param text  the API key that was just saved */
 export function KeyToTry({ text }: { readonly text: string }) {
   const proxy = `http://${proxyAddress.value}/`
   return (
     <Section title="API key" note="To try it, add the path of a route that uses key-auth to this command.">
       <Code text={text} />
-      <Code text={`curl -i -H ${shellWord(`apikey: ${text}`)} ${proxy}`} />
+      <Code text={`curl -i -H ${shellQuote(`apikey: ${text}`)} ${proxy}`} />
     </Section>
   )
 }
@@ -140,7 +140,7 @@ export function Credentials({ consumer }: { readonly consumer: Row }) {
   return (
     <Section
       title="Credentials and groups"
-      note={total > rows.length && `the newest ${whole(rows.length)} of ${whole(total)}`}
+      note={total > rows.length && `the newest ${formatInteger(rows.length)} of ${formatInteger(total)}`}
     >
       <Failure error={error} />
       <ul class="found">

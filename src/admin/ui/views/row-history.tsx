@@ -1,27 +1,27 @@
-// The changes of one row and of its parts, on the view of that row.
+// The changes of one row and of its children, on the view of that row.
 import { useState } from 'preact/hooks'
 import type { ReportedChange } from '../../../reports/configuration-change.ts'
 import type { HistoryEntry, HistoryPage } from '../../../reports/history.ts'
 import type { Kind } from '../kinds.ts'
 import { DiffTable } from '../parts/diff.tsx'
-import { Failure, Section, Time } from '../parts/reading.tsx'
+import { Failure, Section, Time } from '../parts/view-heading.tsx'
 import { read } from '../state/admin-client.ts'
 import { revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { href } from '../state/page-location.ts'
 import { authorOf, verbs } from '../words/change-summary.ts'
 import { reportedDifference } from '../words/differences.ts'
-import { momentOf, whole } from '../words/numbers.ts'
+import { formatInteger, formatTimeOrDay } from '../words/numbers.ts'
 
 const firstSize = 5
-/** The Admin API gives no more in one page. */
-const sizeMax = 500
-const rowsOfChange = 5
+/** The Admin API returns no more in one page. */
+const maxPageSize = 500
+const rowsPerChange = 5
 
 export function RowHistory({ kind, id }: { readonly kind: Kind; readonly id: string }) {
   const [size, setSize] = useState(firstSize)
-  // One change more tells whether there are older ones.
-  const query = { entity: kind.entity, name: id, size: Math.min(size + 1, sizeMax), rows: rowsOfChange }
+  // Fetch one extra change to detect whether there are older ones.
+  const query = { entity: kind.entity, name: id, size: Math.min(size + 1, maxPageSize), rows: rowsPerChange }
   const { data: page, error } = useLoad(
     () => read<HistoryPage>('/history', query),
     [id, size, revision.value],
@@ -52,7 +52,7 @@ function PastChange({ entry }: { readonly entry: HistoryEntry }) {
       <div>
         <a href={href('/history', { change: String(position) })}>Change {position}</a>
         <p class="soft">
-          <Time at={Date.parse(at)} format={momentOf} />, {authorOf(entry) ?? 'someone'}
+          <Time at={Date.parse(at)} format={formatTimeOrDay} />, {authorOf(entry) ?? 'someone'}
         </p>
       </div>
       <div>
@@ -60,7 +60,7 @@ function PastChange({ entry }: { readonly entry: HistoryEntry }) {
         {changes.map((change, i) => (
           <PastRow key={i} change={change} />
         ))}
-        {rows > changes.length && <p class="soft">and {whole(rows - changes.length)} more</p>}
+        {rows > changes.length && <p class="soft">and {formatInteger(rows - changes.length)} more</p>}
       </div>
     </li>
   )

@@ -25,16 +25,16 @@ import {
   vaults,
 } from '../kinds.ts'
 import { readChange } from '../parts/delivery.tsx'
-import { explainLink, readRefusals } from '../parts/refusals.tsx'
+import { explainLink, readRejections } from '../parts/rejections.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
-import { failedNodes, isDatastoreAway, nodes } from '../state/cluster.ts'
+import { failedNodes, isDatastoreUnreachable, nodes } from '../state/cluster.ts'
 import { href } from '../state/page-location.ts'
 import { canWriteKind } from '../state/rights.ts'
 import { authorOf, summarize } from '../words/change-summary.ts'
 import { parseRequest } from '../words/curl.ts'
 import { parseFilter } from '../words/filter.ts'
 import { nodeName } from '../words/node-name.ts'
-import { capitalized, momentOf, secondOf } from '../words/numbers.ts'
+import { capitalized, formatTimeOrDay, formatTimeWithSeconds } from '../words/numbers.ts'
 import { usersTable } from '../words/user-change.ts'
 import { detailOf, explainLinkOf } from './columns.tsx'
 
@@ -57,7 +57,7 @@ interface FoundRow {
   readonly row: Row
 }
 
-const rowsOfKind = 5
+const maxRowsPerKind = 5
 const commandsMax = 8
 /** The views that understand a filter, by its name. */
 const filteredViews: Readonly<Record<string, readonly string[]>> = {
@@ -173,7 +173,7 @@ function isNodeNamed(name: string, text: string): boolean {
   )
 }
 
-/** Returns what the field of a form takes to refer to the row. */
+/** Returns the name or id by which a form field refers to the row. */
 function keyOf({ kind, row }: FoundRow): string {
   return String(row[kind.key ?? 'id'] ?? row.id)
 }
@@ -181,7 +181,7 @@ function keyOf({ kind, row }: FoundRow): string {
 async function findRows(words: readonly string[]): Promise<readonly FoundRow[]> {
   if (words.length === 0) return []
   const search = async (kind: Kind, path: string, wanted: readonly string[]) => {
-    const { data } = await read<RowList>(path, { search: wanted.join(' '), size: rowsOfKind })
+    const { data } = await read<RowList>(path, { search: wanted.join(' '), size: maxRowsPerKind })
     return data.map((row) => ({ kind, row }))
   }
   const kinds = [
@@ -217,36 +217,36 @@ function rowResult({ kind, row }: FoundRow): Result {
   }
 }
 
-/** The local copy has the rows, but no changes. */
+/** Finds nothing while Postgres is unreachable, since the node's local copy has rows but no history. */
 async function findChanges(text: string, isNumber: boolean): Promise<readonly Change[]> {
-  if (isDatastoreAway.peek()) return []
+  if (isDatastoreUnreachable.peek()) return []
   if (!isNumber) return (await read<ChangeList>('/cluster/changes', { search: text, size: 3 })).data
   const change = await readChange(Number(text))
   return change ? [change] : []
 }
 
-/** Refused requests, nodes and a change with this number are `exact`, and come before the rows. */
+/** Rejected requests, nodes and a change with this number are `exact`, and come before the rows. */
 async function findOthers(text: string): Promise<Record<'exact' | 'changes', readonly Result[]>> {
   if (text === '') return { exact: [], changes: [] }
   const isNumber = /^\d{1,15}$/.test(text)
-  const [refusals, changes] = await Promise.all([
-    /^[\da-f]{8,32}$/.test(text) ? readRefusals({ id: text }) : undefined,
+  const [rejections, changes] = await Promise.all([
+    /^[\da-f]{8,32}$/.test(text) ? readRejections({ id: text }) : undefined,
     findChanges(text, isNumber),
   ])
   const members = nodes.peek().filter(({ name }) => isNodeNamed(name, text))
   const exact = [
-    ...(refusals?.data ?? [])
-      .slice(0, rowsOfKind)
+    ...(rejections?.data ?? [])
+      .slice(0, maxRowsPerKind)
       .map((one) =>
         result(
           'request',
           explainLink(one),
           `${one.method} ${one.host}${one.path}`,
-          `${causeOf(one)}, at ${secondOf(one.at)}`,
+          `${causeOf(one)}, at ${formatTimeWithSeconds(one.at)}`,
         ),
       ),
     ...members
-      .slice(0, rowsOfKind)
+      .slice(0, maxRowsPerKind)
       .map(({ name, address, status }) =>
         result('node', href('/cluster'), nodeName(name), `${address}, ${status}`),
       ),
@@ -260,7 +260,7 @@ function changeResult(change: Change): Result {
     const { subject, detail } = summarize(change)
     return [
       `${subject}: ${detail}`,
-      `${momentOf(change.event.at)} by ${authorOf(change.event) ?? 'someone'}`,
+      `${formatTimeOrDay(change.event.at)} by ${authorOf(change.event) ?? 'someone'}`,
     ] as const
   }
   return { kind: 'change', link: href('/history', { change: change.position }), describe }

@@ -1,14 +1,14 @@
 // The results of the search field.
 import { useEffect } from 'preact/hooks'
-import { Bones, Failure, Section } from '../parts/reading.tsx'
+import { Failure, LoadingSkeleton, Section } from '../parts/view-heading.tsx'
 import { focusRow, focusSearch } from '../state/keyboard.ts'
 import { useLoad } from '../state/loading.ts'
-import { go, hrefWith, place } from '../state/page-location.ts'
+import { currentLocation, go, hrefWith } from '../state/page-location.ts'
 import { counted } from '../words/numbers.ts'
 import { findResults, type Result } from './search-results.ts'
 
 export function SearchView() {
-  const { q = '', open } = place.value.query
+  const { q = '', open } = currentLocation.value.query
   const { data, error } = useLoad(async () => ({ q, ...(await findResults(q)) }), [q])
   const { found = [], commands = [], words = [] } = data ?? {}
   const first = found[0] ?? commands[0]
@@ -26,7 +26,7 @@ export function SearchView() {
           <li key={result.link} class={result === first ? 'pick' : undefined}>
             <a data-row href={result.link} onKeyDown={moveFocus}>
               <span class="soft">{result.kind}</span>
-              <b>{marked(text, words)}</b>
+              <b>{highlightWords(text, words)}</b>
               <span class="soft detail">{detail}</span>
             </a>
           </li>
@@ -48,7 +48,7 @@ export function SearchView() {
         )}
       </div>
       <Failure error={error} />
-      {!data && !error && <Bones what="The list of results" />}
+      {!data && !error && <LoadingSkeleton what="The list of results" />}
       {found.length > 0 && <section aria-label="Results">{list(found)}</section>}
       {commands.length > 0 && <Section title="Commands">{list(commands)}</Section>}
       {data && (
@@ -71,7 +71,7 @@ function moveFocus(event: KeyboardEvent): void {
   event.preventDefault()
 }
 
-function marked(text: string, words: readonly string[]) {
+function highlightWords(text: string, words: readonly string[]) {
   if (words.length === 0) return text
   const pattern = new RegExp(
     `(${words.map((word) => word.replace(/[^\w]/g, (sign) => `\\u${sign.charCodeAt(0).toString(16).padStart(4, '0')}`)).join('|')})`,

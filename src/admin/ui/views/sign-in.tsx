@@ -1,21 +1,21 @@
-// Asks for a token, and offers the sign-in at the issuer if the node has one.
+// Prompts for a token, and offers OpenID Connect sign-in if the node supports it.
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { useAction } from '../parts/buttons.tsx'
-import { Reading } from '../parts/reading.tsx'
+import { ViewHeading } from '../parts/view-heading.tsx'
 import { asFailure, offersSignIn, RequestFailed, request, setToken, token } from '../state/admin-client.ts'
 import { caller } from '../state/caller.ts'
 import { rightsHeader } from '../state/rights.ts'
 import { beginSignIn, signInFailure, signInStep } from '../state/sign-in.ts'
 
 export function SignInView({ denial }: { readonly denial: RequestFailed }) {
-  if (signInStep.value === 'returning') return <Reading title="Sign in" sentence="Signing you in" />
+  if (signInStep.value === 'returning') return <ViewHeading title="Sign in" headline="Signing you in" />
   const isExpired = token.value !== ''
   const hasIssuer = offersSignIn.value
   const prompt = hasIssuer ? 'Sign in to Troop' : 'Enter your admin token'
   const ending = caller.value?.kind === 'sign-in' ? 'Your session has ended' : 'Your token is no longer valid'
   return (
     <div class="start">
-      <Reading title="Sign in" sentence={isExpired ? ending : prompt}>
+      <ViewHeading title="Sign in" headline={isExpired ? ending : prompt}>
         {denial.status === 403 && `${denial.message}. With a valid token, any host name is accepted. `}
         {isExpired &&
           `Your unsaved input is kept${hasIssuer ? ', but secrets and files are cleared when you are redirected to the identity provider' : ''}. `}
@@ -27,7 +27,7 @@ export function SignInView({ denial }: { readonly denial: RequestFailed }) {
             <code>admin_api_tokens</code> or <code>admin_api_read_tokens</code> (without its name).
           </>
         )}
-      </Reading>
+      </ViewHeading>
       {hasIssuer && <IssuerButton />}
       <TokenForm isFirst={!hasIssuer} />
     </div>
@@ -95,12 +95,12 @@ function TokenForm({ isFirst }: { readonly isFirst: boolean }) {
 
 /** @throws {RequestFailed} */
 async function signInWith(typed: string): Promise<void> {
-  // Others can't stand in a header.
+  // Other characters are not allowed in a header value.
   if (!/^[!-~]+$/.test(typed)) throw new RequestFailed(401)
   try {
     await request('GET', '/plugins/enabled', { headers: { 'Kong-Admin-Token': typed } })
   } catch (error) {
-    // The token of a user without a role is valid, and the next view says what it lacks.
+    // The token of a user without a role is valid, and the next view explains that a role is missing.
     if (asFailure(error).headers.get(rightsHeader) !== 'none') throw error
   }
   signInFailure.value = undefined

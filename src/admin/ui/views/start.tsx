@@ -5,38 +5,50 @@ import type { Row } from '../../../base/json.ts'
 import type { Traffic } from '../../../reports/cluster-activity.ts'
 import { Code, useAction, WriteFailure } from '../parts/buttons.tsx'
 import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
-import { Bones, Reading, Section } from '../parts/reading.tsx'
+import { LoadingSkeleton, Section, ViewHeading } from '../parts/view-heading.tsx'
 import { adminUrl, RequestFailed, type RowList, read, request, token } from '../state/admin-client.ts'
-import { agreeing, cluster, isDatastoreAway, nodes, proxyAddress, revision } from '../state/cluster.ts'
+import {
+  cluster,
+  inSyncCount,
+  isDatastoreUnreachable,
+  nodes,
+  proxyAddress,
+  revision,
+} from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { href } from '../state/page-location.ts'
 import { canWrite } from '../state/rights.ts'
-import { useTyped } from '../state/typed-forms.ts'
-import { shellWord, withScheme } from '../words/curl.ts'
+import { useFormState } from '../state/typed-forms.ts'
+import { shellQuote, withScheme } from '../words/curl.ts'
 import { counted } from '../words/numbers.ts'
 import { ClusterView } from './cluster.tsx'
 
 const example = 'http://192.0.2.80:3000'
 
-/** Decides once, so that the first steps stay while they are taken. */
+/**
+ * Chooses between the getting-started view and the cluster view. It decides only once, so that the first
+ * steps stay visible while the user follows them.
+ */
 export function HomeView() {
   const { data, error } = useLoad(() => read<RowList>('/services', { size: 1 }), [])
   const isEmpty = useRef<boolean | undefined>(undefined)
-  if (cluster.value && (data ?? error ?? isDatastoreAway.value))
-    isEmpty.current ??= data?.data.length === 0 && agreeing.value === nodes.value.length
-  if (isEmpty.current === undefined) return <Bones what="The cluster" />
+  if (cluster.value && (data ?? error ?? isDatastoreUnreachable.value))
+    isEmpty.current ??= data?.data.length === 0 && inSyncCount.value === nodes.value.length
+  if (isEmpty.current === undefined) return <LoadingSkeleton what="The cluster" />
   return isEmpty.current && canWrite.value ? <StartView /> : <ClusterView />
 }
 
 export function StartView() {
   const [delivery, setDelivery] = useState<Delivery>()
-  // The terminal may have added it.
+  // The first route may also have been added from a terminal.
   const route = useLoad(() => read<RowList>('/routes', { size: 1 }), [revision.value]).data?.data[0]
   return (
     <div class="start">
       {delivery && <Delivered delivery={delivery}>The service and its route were saved</Delivered>}
       {!delivery && route && (
-        <Reading sentence="Your first route is ready">It was added elsewhere, such as in a terminal.</Reading>
+        <ViewHeading headline="Your first route is ready">
+          It was added elsewhere, such as in a terminal.
+        </ViewHeading>
       )}
       <div hidden={Boolean(delivery ?? route)}>
         <FirstService onSaved={setDelivery} />
@@ -47,10 +59,10 @@ export function StartView() {
 }
 
 function FirstService({ onSaved }: { readonly onSaved: (delivery: Delivery) => void }) {
-  const [address, setAddress] = useTyped('start', '')
+  const [address, setAddress] = useFormState('start', '')
   const { isBusy, error, run } = useAction()
   const field = useRef<HTMLInputElement>(null)
-  /** Kept for another attempt, should the route be refused. */
+  /** Kept for another attempt, should the route be rejected. */
   const service = useRef<Row | undefined>(undefined)
   useEffect(() => field.current?.focus(), [])
   const url = withScheme(address.trim() || example)
@@ -72,16 +84,16 @@ function FirstService({ onSaved }: { readonly onSaved: (delivery: Delivery) => v
   }
   const curl = `curl ${token.value === '' ? '' : '-H "Kong-Admin-Token: $TOKEN" '}`
   const commands = [
-    `${curl}${shellWord(`${adminUrl}/services`)} -d name=${name} --data-urlencode ${shellWord(`url=${url}`)}`,
-    `${curl}${shellWord(`${adminUrl}/services/${name}/routes`)} -d name=${name} -d paths=/`,
+    `${curl}${shellQuote(`${adminUrl}/services`)} -d name=${name} --data-urlencode ${shellQuote(`url=${url}`)}`,
+    `${curl}${shellQuote(`${adminUrl}/services/${name}/routes`)} -d name=${name} -d paths=/`,
   ]
   const all = nodes.value.length
   return (
     <>
-      <Reading title="Start" sentence="Add your first service">
+      <ViewHeading title="Start" headline="Add your first service">
         {counted(all, 'node')} {all === 1 ? 'is running' : 'are running and in sync'}. No services are
         configured yet.
-      </Reading>
+      </ViewHeading>
       <form onSubmit={submit}>
         <input
           class="input"
@@ -110,7 +122,7 @@ function FirstService({ onSaved }: { readonly onSaved: (delivery: Delivery) => v
   )
 }
 
-/** Returns the first label of the host; addresses have none. */
+/** Derives a service name from the first label of the host. IP addresses and localhost get `web`. */
 function nameFor(url: string): string {
   return /^[a-z]+:\/\/(?:www\.)?(?!localhost)([a-z][\w-]*)(?:[.:/]|$)/i.exec(url)?.[1]?.toLowerCase() ?? 'web'
 }
@@ -122,8 +134,8 @@ function FirstRequest({ route }: { readonly route: Row | undefined }) {
     () => 500,
   )
   const url = `http://${proxyAddress.value}/`
-  // The policy of this page forbids requests to other ports, and the browser would hide their responses from
-  // it.
+  // A link instead of a fetch: this page's Content Security Policy forbids requests to other ports, and the
+  // browser would hide their responses from it.
   const send = route && (
     <a class="button first" href={url} target="_blank" rel="noreferrer">
       Send it in a new tab
@@ -131,7 +143,7 @@ function FirstRequest({ route }: { readonly route: Row | undefined }) {
   )
   return (
     <Section title="Then send your first request" note="to any node" end={send}>
-      <Code text={`curl -i ${shellWord(url)}`} />
+      <Code text={`curl -i ${shellQuote(url)}`} />
       <div role="status">
         {!data?.requests && (
           <p class="under">Waiting for a request. It will appear here as soon as it arrives.</p>

@@ -1,11 +1,11 @@
-// A line and the figures for each target of an upstream.
+// A table with a health timeline and traffic figures for each target of an upstream.
 
 import type { Outage, TargetState } from '../../../reports/cluster-activity.ts'
 import { now } from '../state/clock.ts'
 import { href } from '../state/page-location.ts'
 import { canWrite } from '../state/rights.ts'
-import { amount, counted, duration, minuteOf, percent, whole } from '../words/numbers.ts'
-import { isFailing, isOut, labelOf, reasonOf, takesRequests } from '../words/target-state.ts'
+import { counted, duration, formatAmount, formatInteger, formatTime, percent } from '../words/numbers.ts'
+import { isFailing, isUnhealthy, labelOf, reasonOf, takesRequests } from '../words/target-state.ts'
 
 const minuteMs = 60_000
 const hourMs = 3_600_000
@@ -27,7 +27,7 @@ interface TargetLinesProps {
 }
 
 export function TargetLines({ targets, path, prefersZone }: TargetLinesProps) {
-  // The axis begins with the data.
+  // The time axis starts at the oldest data.
   const watchedMs = now.value - Math.min(...targets.map(({ since }) => since || now.value))
   const spanMs = Math.min(hourMs, Math.max(minuteMs, watchedMs))
   const hosts = new Set(targets.map((target) => labelOf(target).replace(/:\d+$/, '')))
@@ -46,9 +46,9 @@ export function TargetLines({ targets, path, prefersZone }: TargetLinesProps) {
           </th>
           <th scope="col">
             <span class="scale">
-              <span>{minuteOf(now.value - spanMs)}</span>
-              <span class="wide">{spanMs > 2 * minuteMs && minuteOf(now.value - spanMs / 2)}</span>
-              <span>{minuteOf(now.value)}</span>
+              <span>{formatTime(now.value - spanMs)}</span>
+              <span class="wide">{spanMs > 2 * minuteMs && formatTime(now.value - spanMs / 2)}</span>
+              <span>{formatTime(now.value)}</span>
             </span>
           </th>
           {Object.entries(heads).map(([title, classes]) => (
@@ -93,7 +93,7 @@ function TargetLine({ target, path, spanMs, shareOf, hostsRepeat }: TargetLinePr
   const { id, weight, recent } = target
   const link = href(`${path}/targets/${id}`)
   const [label, host, port] = /^(.*):(\d+)$/.exec(labelOf(target)) ?? []
-  const isWrong = isOut(target) || isFailing(target)
+  const hasProblem = isUnhealthy(target) || isFailing(target)
   const origin = target.target !== label && target.target.replace(/:\d+$/, '')
   const facts = [
     !hostsRepeat && `port ${port}`,
@@ -103,7 +103,7 @@ function TargetLine({ target, path, spanMs, shareOf, hostsRepeat }: TargetLinePr
     origin,
   ]
   const errors = percent(recent.errors, recent.requests)
-  // The time to a refused connection says nothing about the service.
+  // The time to a refused connection is not a meaningful latency for the service.
   const median =
     recent.p50_ms === null || recent.errors === recent.requests ? 'none' : duration(recent.p50_ms)
   const figure = (text: string, tone = '') => (
@@ -111,13 +111,13 @@ function TargetLine({ target, path, spanMs, shareOf, hostsRepeat }: TargetLinePr
   )
   return (
     <tr>
-      <th scope="row" class={isWrong ? 'fail' : undefined}>
+      <th scope="row" class={hasProblem ? 'fail' : undefined}>
         <a data-row href={link} title={target.target}>
           <b>{hostsRepeat ? label : host}</b>
         </a>
-        <small class={isWrong ? undefined : 'soft'}>{facts.filter((fact) => fact).join(', ')}</small>
-        <small class={isWrong ? 'phone' : 'phone soft'}>
-          {recent.requests > 0 && `${amount(recent.requests_per_s)} req/s, ${errors} errors`}
+        <small class={hasProblem ? undefined : 'soft'}>{facts.filter((fact) => fact).join(', ')}</small>
+        <small class={hasProblem ? 'phone' : 'phone soft'}>
+          {recent.requests > 0 && `${formatAmount(recent.requests_per_s)} req/s, ${errors} errors`}
         </small>
       </th>
       <td>
@@ -132,9 +132,9 @@ function TargetLine({ target, path, spanMs, shareOf, hostsRepeat }: TargetLinePr
           {weight}
         </a>
       </td>
-      {figure(shareOf(target), isOut(target) ? 'fail' : '')}
-      {figure(whole(target.open_requests), 'old')}
-      {figure(recent.requests > 0 ? amount(recent.requests_per_s) : 'none')}
+      {figure(shareOf(target), isUnhealthy(target) ? 'fail' : '')}
+      {figure(formatInteger(target.open_requests), 'old')}
+      {figure(recent.requests > 0 ? formatAmount(recent.requests_per_s) : 'none')}
       {figure(median)}
       {figure(errors, isFailing(target) ? 'fail' : '')}
     </tr>
@@ -143,12 +143,12 @@ function TargetLine({ target, path, spanMs, shareOf, hostsRepeat }: TargetLinePr
 
 function stateOf(target: TargetState): string {
   const since = target.outages.at(-1)?.from
-  if (isOut(target)) return since ? `unhealthy since ${minuteOf(since)}` : 'unhealthy'
+  if (isUnhealthy(target)) return since ? `unhealthy since ${formatTime(since)}` : 'unhealthy'
   if (isFailing(target)) return '× failing'
   return target.weight === 0 ? 'drained' : ''
 }
 
-/** Positions are percent of the axis. */
+/** Draws a target's health over time. Positions are percentages of the time axis. */
 function Line({ target, spanMs }: LineProps) {
   const at = (time: number) => Math.min(100, Math.max(0, 100 - (100 * (now.value - time)) / spanMs))
   // Outages of seconds must stay visible.
@@ -157,8 +157,8 @@ function Line({ target, spanMs }: LineProps) {
   const starts = [Math.min(99.5, at(target.since)), ...outages.map(end)]
   const ends = [...outages.map(({ from }) => at(from)), address === null ? 0 : 100]
   const outAt = address === null ? 0 : at(outages.at(-1)?.from ?? 0)
-  const stop = isOut(target) ? outAt : 100
-  const state = isOut(target) ? 'unhealthy' : isFailing(target) ? 'failing' : undefined
+  const stop = isUnhealthy(target) ? outAt : 100
+  const state = isUnhealthy(target) ? 'unhealthy' : isFailing(target) ? 'failing' : undefined
   const label = state
     ? `${state}: ${reasonOf(target)}`
     : `unhealthy ${counted(outages.length, 'time')} in the last hour`

@@ -1,14 +1,14 @@
 // The last changes on each node: a row for each node, a column for each change, the newest at the right.
 import { useEffect, useState } from 'preact/hooks'
 import type { Change, MemberDetails } from '../../../reports/cluster-activity.ts'
-import { chooseLines, hasChange, lagOf, Mark } from '../parts/arrivals.tsx'
-import { Section, Time } from '../parts/reading.tsx'
+import { ArrivalCell, chooseLines, hasChange, lagOf } from '../parts/arrivals.tsx'
 import { Shortened } from '../parts/shortened.tsx'
-import { failedNodes, hostOf, lateNodes } from '../state/cluster.ts'
-import { href, hrefWith, place } from '../state/page-location.ts'
+import { Section, Time } from '../parts/view-heading.tsx'
+import { failedNodes, hostOf, laggingNodes } from '../state/cluster.ts'
+import { currentLocation, href, hrefWith } from '../state/page-location.ts'
 import { authorOf, summarizeBriefly } from '../words/change-summary.ts'
 import { nodeName } from '../words/node-name.ts'
-import { duration, momentOf, percent, whole } from '../words/numbers.ts'
+import { duration, formatInteger, formatTimeOrDay, percent } from '../words/numbers.ts'
 
 interface TimelineProps {
   /** Newest first. */
@@ -18,13 +18,13 @@ interface TimelineProps {
 
 export function Timeline({ changes, isKnown }: TimelineProps) {
   const columns = useColumnCount()
-  const until = Number(place.value.query.until ?? Number.POSITIVE_INFINITY)
+  const until = Number(currentLocation.value.query.until ?? Number.POSITIVE_INFINITY)
   const from = Math.max(
     0,
     changes.findIndex(({ position }) => position <= until),
   )
   const shown = changes.slice(from, from + columns).reverse()
-  const { lines, rest } = chooseLines(shown.at(-1), [...failedNodes.value, ...lateNodes.value])
+  const { lines, rest } = chooseLines(shown.at(-1), [...failedNodes.value, ...laggingNodes.value])
   const earlier = changes[from + columns]
   const links = (
     <>
@@ -39,7 +39,7 @@ export function Timeline({ changes, isKnown }: TimelineProps) {
     <Section title="Nodes" note="time to apply each change, in ms" end={links}>
       <table
         class="lines nodes"
-        style={{ '--most': usualMostMs(changes) }}
+        style={{ '--most': scaleMaxMs(changes) }}
         aria-label="Time to apply each change on each node, in ms"
       >
         <thead>
@@ -86,10 +86,10 @@ function useColumnCount(): number {
 }
 
 /**
- * Returns the ms at the right edge of a column, so that three in four marks are on the scale. It changes in
- * steps.
+ * Returns the duration at the right edge of a column, chosen so that three in four arrival times fit on the
+ * scale. It changes in fixed steps.
  */
-function usualMostMs(changes: readonly Change[]): number {
+function scaleMaxMs(changes: readonly Change[]): number {
   const times = changes.flatMap(({ nodes }) => Object.values(nodes)).sort((a, b) => a - b)
   const most = times[Math.floor(times.length * 0.75)] ?? 0
   return [10, 15, 25, 50, 100, 250].find((step) => step >= most) ?? 500
@@ -106,7 +106,7 @@ function ChangeHead({ change, isNewest }: { readonly change: Change; readonly is
         </b>
         <span>{detail}</span>
         <span>
-          <Time at={change.event.at} format={momentOf} />
+          <Time at={change.event.at} format={formatTimeOrDay} />
           {author && `, ${author}`}
         </span>
       </a>
@@ -133,14 +133,14 @@ function NodeLine({ node, shown, changes }: NodeLineProps) {
   const number = (text = 'unknown') => <td class={/\d/.test(text) ? 'n wide' : 'n wide soft word'}>{text}</td>
   return (
     <tr>
-      <th scope="row" class={isFailed ? 'fail' : lateNodes.value.includes(node) ? 'warn' : undefined}>
+      <th scope="row" class={isFailed ? 'fail' : laggingNodes.value.includes(node) ? 'warn' : undefined}>
         <b title={name}>
           <Shortened text={nodeName(name)} kept={6} />
         </b>
         <NodeFacts node={node} />
       </th>
       {drawn.map((change) => (
-        <Mark
+        <ArrivalCell
           key={change.position}
           node={node}
           change={change}
@@ -157,12 +157,12 @@ function NodeLine({ node, shown, changes }: NodeLineProps) {
       {shown.length === 0 && <td />}
       {lag ? (
         <td class={`n wide ${isFailed ? 'fail' : 'warn'}`}>
-          <b>{whole(lag)}</b>
+          <b>{formatInteger(lag)}</b>
         </td>
       ) : (
         number(lag?.toString())
       )}
-      {number(open === null || isFailed ? undefined : whole(open))}
+      {number(open === null || isFailed ? undefined : formatInteger(open))}
       {number(errors)}
     </tr>
   )

@@ -1,28 +1,28 @@
-// Takes a change back, as `troop undo` does: first the plan, then one transaction.
+// Reverts a change, as `troop undo` does: first the plan, then one transaction.
 import { useState } from 'preact/hooks'
 import type { UndoReport } from '../../../reports/undo.ts'
-import { EndButton, useAction, WriteFailure } from '../parts/buttons.tsx'
+import { ConfirmButton, useAction, WriteFailure } from '../parts/buttons.tsx'
 import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
-import { Pending, Reading, Time } from '../parts/reading.tsx'
+import { Pending, Time, ViewHeading } from '../parts/view-heading.tsx'
 import { nodes } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
-import { href, place } from '../state/page-location.ts'
+import { currentLocation, href } from '../state/page-location.ts'
 import { postForReport } from '../state/reports.ts'
 import { authorOf } from '../words/change-summary.ts'
-import { capitalized, counted, momentOf } from '../words/numbers.ts'
+import { capitalized, counted, formatTimeOrDay } from '../words/numbers.ts'
 import { effectOf, PlannedChanges } from './file-plan.tsx'
 
 export function UndoView() {
-  const { change = '' } = place.value.query
+  const { change = '' } = currentLocation.value.query
   if (/^\d{1,15}$/.test(change)) return <Undo key={change} position={Number(change)} />
   return (
-    <Reading title="Undo" sentence="Choose a change to undo">
+    <ViewHeading title="Undo" headline="Choose a change to undo">
       <a href={href('/history')}>Open the history</a>
-    </Reading>
+    </ViewHeading>
   )
 }
 
-/** The answer to the write. Only a saved one has a delivery. */
+/** The response to the undo request. `delivery` is set only if it was saved. */
 interface UndoAttempt {
   readonly report: UndoReport
   readonly delivery?: Delivery
@@ -55,13 +55,13 @@ function Undo({ position }: { readonly position: number }) {
 
 function NotUndone({ position, report }: { readonly position: number; readonly report: UndoReport }) {
   const isUnknown = report.outcome === 'unknown'
-  const sentence = `Change ${position} ${isUnknown ? 'may have been undone' : 'cannot be undone'}`
+  const headline = `Change ${position} ${isUnknown ? 'may have been undone' : 'cannot be undone'}`
   return (
     <>
-      <Reading title="Undo" sentence={<span class="fail">{sentence}</span>}>
+      <ViewHeading title="Undo" headline={<span class="fail">{headline}</span>}>
         {isUnknown ? 'Check the history to find out.' : 'Nothing was changed.'}{' '}
         <a href={href('/history')}>View the history</a>
-      </Reading>
+      </ViewHeading>
       <section aria-label="Reasons" role="alert">
         {report.errors.map(({ message, hint }) => (
           <p key={message} class="obstacle">
@@ -83,15 +83,15 @@ function UndoPlan({ position, plan, onAttempt }: PlanProps) {
   const [undone] = plan.undoes
   return (
     <>
-      <Reading title="Undo" sentence={`Undoing change ${position} would ${effectOf(plan)}`}>
+      <ViewHeading title="Undo" headline={`Undoing change ${position} would ${effectOf(plan)}`}>
         {undone && (
           <>
             <a href={href('/history', { change: position })}>The change</a> was made by{' '}
-            {authorOf(undone) ?? 'someone'}, <Time at={Date.parse(undone.at)} format={momentOf} />.{' '}
+            {authorOf(undone) ?? 'someone'}, <Time at={Date.parse(undone.at)} format={formatTimeOrDay} />.{' '}
           </>
         )}
         Nothing is saved until you confirm, and you can undo an undo.
-      </Reading>
+      </ViewHeading>
       <Warnings title="This may allow requests that are currently rejected" items={plan.openings} />
       <Warnings title={counted(plan.warnings.length, 'warning')} items={plan.warnings} />
       <PlannedChanges report={plan} />
@@ -100,7 +100,7 @@ function UndoPlan({ position, plan, onAttempt }: PlanProps) {
   )
 }
 
-/** An undo can bring back thousands of credentials. The plan below lists them all. */
+/** An undo can restore thousands of credentials. The plan below lists them all. */
 const warningsMax = 10
 
 interface WarningsProps {
@@ -125,8 +125,8 @@ function UndoBar({ position, plan, onAttempt }: PlanProps) {
   const { isBusy, error, run } = useAction()
   const opens = plan.openings.length > 0
   const undo = async () => {
-    const asked = { position, planned_at: plan.position, allow_opening: opens }
-    const { body: report, headers } = await postForReport<UndoReport>('/config/undo', asked)
+    const undoRequest = { position, planned_at: plan.position, allow_opening: opens }
+    const { body: report, headers } = await postForReport<UndoReport>('/config/undo', undoRequest)
     onAttempt(report.errors.length > 0 ? { report } : { report, delivery: await deliveryOf(headers) })
   }
   const label = `Undo on ${counted(nodes.value.length, 'node')}`
@@ -137,13 +137,13 @@ function UndoBar({ position, plan, onAttempt }: PlanProps) {
         <WriteFailure error={error} />
       </div>
       {opens || plan.delete > 0 ? (
-        <EndButton label={label} verb={opens ? 'Undo and allow them' : 'Undo and delete'} act={undo}>
+        <ConfirmButton label={label} verb={opens ? 'Undo and allow them' : 'Undo and delete'} act={undo}>
           <b class="fail">
             {opens
               ? 'Allow requests that are currently rejected?'
               : `Delete ${counted(plan.delete, 'entity')}?`}
           </b>
-        </EndButton>
+        </ConfirmButton>
       ) : (
         <button type="button" class="first" aria-busy={isBusy || undefined} onClick={() => run(undo)}>
           {label}

@@ -7,8 +7,8 @@ import { href } from '../state/page-location.ts'
 import { canWrite } from '../state/rights.ts'
 import { counted, listed } from '../words/numbers.ts'
 
-/** These probes only open a connection, so they fit a service without a path for its health. */
-const usualChecks = {
+/** These probes only open a connection, so they fit a service without a health endpoint. */
+const defaultChecks = {
   type: 'tcp',
   'healthy.interval': 5,
   'unhealthy.interval': 5,
@@ -19,20 +19,22 @@ const usualChecks = {
 
 /** Returns the link to the form of the upstream, filled in with health checks. */
 export function checksLinkOf(upstream: Row): string {
-  const fields = Object.entries(usualChecks).map(([name, value]) => [`healthchecks.active.${name}`, value])
+  const fields = Object.entries(defaultChecks).map(([name, value]) => [`healthchecks.active.${name}`, value])
   return href(`${pathOf(upstreams, upstream)}/edit`, Object.fromEntries(fields))
 }
 
 export function isChecked(upstream: Row): boolean {
-  return limitsOf(upstream, 'active').length + limitsOf(upstream, 'passive').length > 0
+  return (
+    unhealthyThresholdsOf(upstream, 'active').length + unhealthyThresholdsOf(upstream, 'passive').length > 0
+  )
 }
 
 function settingOf(upstream: Row, path: string): number {
   return Number(valueAt(upstream, `healthchecks.${path}`))
 }
 
-/** Returns the failures that take a target out, in words. */
-function limitsOf(upstream: Row, by: 'active' | 'passive'): string[] {
+/** Describes the failure counts that mark a target as unhealthy, e.g. `2 timeouts`. */
+function unhealthyThresholdsOf(upstream: Row, by: 'active' | 'passive'): string[] {
   if (by === 'active' && settingOf(upstream, 'active.healthy.interval') === 0) return []
   const nouns = { tcp_failures: 'failed connection', timeouts: 'timeout', http_failures: 'error' }
   return Object.entries(nouns).flatMap(([name, noun]) => {
@@ -41,8 +43,8 @@ function limitsOf(upstream: Row, by: 'active' | 'passive'): string[] {
   })
 }
 
-/** Returns the good probes that bring a target back; 0 if none do. */
-export function recoveryOf(upstream: Row): number {
+/** Returns the number of successful probes that make a target healthy again, or 0 if probes never do. */
+export function healthyThresholdOf(upstream: Row): number {
   return settingOf(upstream, 'active.unhealthy.interval') > 0
     ? settingOf(upstream, 'active.healthy.successes')
     : 0
@@ -53,13 +55,13 @@ export function Checks({ upstream, users }: { readonly upstream: Row; readonly u
   const period = interval === 1 ? 'second' : `${interval} seconds`
   const { type, http_path } = valueAt(upstream, 'healthchecks.active') as Row
   const limits = (['active', 'passive'] as const).flatMap((by) => {
-    const some = limitsOf(upstream, by)
-    return some.length > 0
-      ? `${by === 'active' ? 'checks' : 'requests'} with ${listed(some).replace(' and ', ' or ')}`
+    const thresholds = unhealthyThresholdsOf(upstream, by)
+    return thresholds.length > 0
+      ? `${by === 'active' ? 'checks' : 'requests'} with ${listed(thresholds).replace(' and ', ' or ')}`
       : []
   })
-  const successes = recoveryOf(upstream)
-  const trial = limitsOf(upstream, 'passive').length > 0 ? 'a successful trial request, or ' : ''
+  const successes = healthyThresholdOf(upstream)
+  const trial = unhealthyThresholdsOf(upstream, 'passive').length > 0 ? 'a successful trial request, or ' : ''
   const facts = {
     Request:
       interval > 0 ? `${type === 'tcp' ? 'A connection' : `GET ${http_path}`} every ${period}` : 'none',

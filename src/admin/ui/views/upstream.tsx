@@ -1,11 +1,11 @@
-// The targets of an upstream: which take requests, and why the others are out.
+// The targets of an upstream: which ones receive requests, and why the others do not.
 
 import type { Row } from '../../../base/json.ts'
 import { prefersSameZone } from '../../../model/zone-tags.ts'
 import type { TargetList, TargetState } from '../../../reports/cluster-activity.ts'
 import { pathOf, upstreams } from '../kinds.ts'
 import { ForWriters } from '../parts/for-writers.tsx'
-import { Failure, Pending, Reading, Section, Time } from '../parts/reading.tsx'
+import { Failure, Pending, Section, Time, ViewHeading } from '../parts/view-heading.tsx'
 import { read } from '../state/admin-client.ts'
 import { revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
@@ -14,9 +14,9 @@ import { readServicesOf } from '../state/related-rows.ts'
 import { canWrite } from '../state/rights.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, capitalized, counted, listed, percent } from '../words/numbers.ts'
-import { isFailing, isOut, labelOf, reasonOf, takesRequests } from '../words/target-state.ts'
+import { isFailing, isUnhealthy, labelOf, reasonOf, takesRequests } from '../words/target-state.ts'
 import { TargetLines } from './target-lines.tsx'
-import { Checks, checksLinkOf, isChecked, recoveryOf } from './upstream-checks.tsx'
+import { Checks, checksLinkOf, healthyThresholdOf, isChecked } from './upstream-checks.tsx'
 
 export function UpstreamView({ upstream: key }: { readonly upstream: string }) {
   const stored = useLoad(async () => {
@@ -32,9 +32,9 @@ export function UpstreamView({ upstream: key }: { readonly upstream: string }) {
   if (!stored.data || !health) return <Pending error={stored.error ?? error} what="The upstream" />
   const { row, users } = stored.data
   const path = pathOf(upstreams, row)
-  const placeOf = (target: TargetState) => `${target.zone ?? ''} ${labelOf(target)}`
+  const sortKeyOf = (target: TargetState) => `${target.zone ?? ''} ${labelOf(target)}`
   const targets = health.data.toSorted((one, other) =>
-    placeOf(one).localeCompare(placeOf(other), 'en', { numeric: true }),
+    sortKeyOf(one).localeCompare(sortKeyOf(other), 'en', { numeric: true }),
   )
   const prefersZone = prefersSameZone(row) && row.algorithm !== 'consistent-hashing'
   const add = (
@@ -83,16 +83,18 @@ function Health({ upstream, targets, nodes }: HealthProps) {
   const name = String(upstream.name)
   if (nodes === 0)
     return (
-      <Reading sentence={`The targets of ${name} are not checked`}>
+      <ViewHeading headline={`The targets of ${name} are not checked`}>
         This control plane does not proxy traffic, and none of the nodes that do are responding.
-      </Reading>
+      </ViewHeading>
     )
   if (targets.length === 0)
-    return <Reading sentence={`${name} has no targets`}>Requests receive a 503 until you add one.</Reading>
-  const [out, failing] = [targets.filter(isOut), targets.filter(isFailing)]
+    return (
+      <ViewHeading headline={`${name} has no targets`}>Requests receive a 503 until you add one.</ViewHeading>
+    )
+  const [unhealthy, failing] = [targets.filter(isUnhealthy), targets.filter(isFailing)]
   const taking = targets.filter(takesRequests).length
   const count = `${name}: ${taking} of ${counted(targets.length, 'target')} ${taking === 1 ? 'is' : 'are'} receiving requests`
-  const trouble = (some: readonly TargetState[], one: string, many: string) => (
+  const withProblem = (some: readonly TargetState[], one: string, many: string) => (
     <>
       {count}. <br />
       <span class="fail">
@@ -102,24 +104,24 @@ function Health({ upstream, targets, nodes }: HealthProps) {
   )
   const unchecked =
     !isChecked(upstream) && 'Without health checks, a failing target keeps receiving requests.'
-  if (out[0])
+  if (unhealthy[0])
     return (
-      <Reading title={name} sentence={trouble(out, 'is unhealthy', 'are unhealthy')}>
-        {firstReasonOf(out)}. <OutageFacts upstream={upstream} target={out[0]} nodes={nodes} />
-      </Reading>
+      <ViewHeading title={name} headline={withProblem(unhealthy, 'is unhealthy', 'are unhealthy')}>
+        {firstReasonOf(unhealthy)}. <OutageFacts upstream={upstream} target={unhealthy[0]} nodes={nodes} />
+      </ViewHeading>
     )
   if (failing[0])
     return (
-      <Reading title={name} sentence={trouble(failing, 'is failing', 'are failing')}>
+      <ViewHeading title={name} headline={withProblem(failing, 'is failing', 'are failing')}>
         {firstReasonOf(failing)}. It has failed{' '}
         <b>{percent(failing[0].recent.errors, failing[0].recent.requests)}</b> of its requests in the last 5
         minutes. {unchecked}
-      </Reading>
+      </ViewHeading>
     )
   return (
-    <Reading title={name} sentence={count}>
+    <ViewHeading title={name} headline={count}>
       {unchecked || 'No node reports an unhealthy target.'}
-    </Reading>
+    </ViewHeading>
   )
 }
 
@@ -134,11 +136,11 @@ function OutageFacts({
   target,
   nodes,
 }: Omit<HealthProps, 'targets'> & { readonly target: TargetState }) {
-  const { outages, unhealthy_on: witnesses, address } = target
+  const { outages, unhealthy_on: reportingNodes, address } = target
   const since = outages.at(-1)?.from
-  const successes = recoveryOf(upstream)
+  const successes = healthyThresholdOf(upstream)
   const all = nodes === 2 ? 'Both nodes report' : `All ${nodes} nodes report`
-  const some = `${listed(witnesses.map(nodeName))} ${witnesses.length === 1 ? 'reports' : 'report'}`
+  const some = `${listed(reportingNodes.map(nodeName))} ${reportingNodes.length === 1 ? 'reports' : 'report'}`
   const trial = target.standby
     ? 'Once the other targets are unhealthy, a successful trial'
     : 'A successful trial'
@@ -156,7 +158,7 @@ function OutageFacts({
           It became unhealthy at <Time at={since} />, <b>{ago(since)}</b>.{' '}
         </>
       )}
-      {witnesses.length === nodes && nodes > 1 ? all : some} this. {address !== null && recovery}
+      {reportingNodes.length === nodes && nodes > 1 ? all : some} this. {address !== null && recovery}
     </>
   )
 }

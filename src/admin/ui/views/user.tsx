@@ -1,10 +1,10 @@
-// One user or sign-in, and after a write the nodes that have it.
+// The view for one user or sign-in and, after a save, which nodes have applied the change.
 import { useEffect, useState } from 'preact/hooks'
 import type { CreatedUser, User } from '../../../reports/user-reports.ts'
 import { UserForm } from '../forms/user-form.tsx'
-import { Code, EndButton } from '../parts/buttons.tsx'
+import { Code, ConfirmButton } from '../parts/buttons.tsx'
 import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
-import { Failure, Pending, Reading, Section } from '../parts/reading.tsx'
+import { Failure, Pending, Section, ViewHeading } from '../parts/view-heading.tsx'
 import { type Reply, read, request } from '../state/admin-client.ts'
 import { caller } from '../state/caller.ts'
 import { revision } from '../state/cluster.ts'
@@ -16,7 +16,7 @@ import { bareName } from '../words/user-change.ts'
 interface Written {
   readonly delivery: Delivery
   readonly user: CreatedUser
-  /** Follows the name: "is saved". */
+  /** The phrase that follows the name, such as "was saved". */
   readonly outcome: string
 }
 
@@ -34,7 +34,9 @@ export function UserView({ item }: { readonly item: string }) {
   if (item === 'new')
     return (
       <>
-        <Reading sentence="New user">Troop generates a token for the user and shows it only once.</Reading>
+        <ViewHeading headline="New user">
+          Troop generates a token for the user and shows it only once.
+        </ViewHeading>
         <UserForm user={undefined} onSaved={onSaved} />
       </>
     )
@@ -46,42 +48,42 @@ export function UserView({ item }: { readonly item: string }) {
   const name = bareName(user.name)
   return (
     <>
-      <UserReading user={user} />
+      <UserHeading user={user} />
       <Failure error={error} />
       {user.subject === null ? (
         <>
           <UserForm user={user} onSaved={onSaved} />
           <section aria-label="Remove">
-            <EndButton label={`Remove ${name}`} verb="Remove" act={remove(user.id, 'was removed')}>
+            <ConfirmButton label={`Remove ${name}`} verb="Remove" act={remove(user.id, 'was removed')}>
               <b class="fail">Permanently remove {name}?</b> All nodes will reject the token. This cannot be
               undone.
-            </EndButton>
+            </ConfirmButton>
           </section>
         </>
       ) : (
         <section aria-label="Sign out">
-          <EndButton label={`Sign out ${name}`} verb="Sign out" act={remove(user.name, 'was signed out')}>
+          <ConfirmButton label={`Sign out ${name}`} verb="Sign out" act={remove(user.name, 'was signed out')}>
             <b class="fail">End all sessions for {name}?</b> Only the identity provider can prevent them from
             signing in again.
-          </EndButton>
+          </ConfirmButton>
         </section>
       )}
     </>
   )
 }
 
-function UserReading({ user: { name, enabled, roles, ttl, issuer } }: { readonly user: User }) {
+function UserHeading({ user: { name, enabled, roles, ttl, issuer } }: { readonly user: User }) {
   const held =
     roles.length === 0
       ? 'has no role'
       : `has the ${listed(roles, roles.length)} ${roles[1] ? 'roles' : 'role'}`
   const isCaller = caller.value?.kind !== 'token' && caller.value?.name === name
   return (
-    <Reading title={bareName(name)} sentence={`${bareName(name)} ${enabled ? held : 'is disabled'}`}>
+    <ViewHeading title={bareName(name)} headline={`${bareName(name)} ${enabled ? held : 'is disabled'}`}>
       {issuer !== null && `This is a single sign-on session, with roles from ${issuer}. `}
       {ttl === null ? 'The token never expires.' : `The token expires in ${duration(ttl * 1000)}.`}
       {isCaller && <b class="warn"> ! This is you, so a change here can lock you out.</b>}
-    </Reading>
+    </ViewHeading>
   )
 }
 

@@ -1,9 +1,9 @@
 // The users of the Admin API, and the people who are signed in.
 
 import type { User } from '../../../reports/user-reports.ts'
-import { Failure, Pending, Reading, Section } from '../parts/reading.tsx'
 import { Shortened } from '../parts/shortened.tsx'
 import { TableHead } from '../parts/table-head.tsx'
+import { Failure, Pending, Section, ViewHeading } from '../parts/view-heading.tsx'
 import { read } from '../state/admin-client.ts'
 import { revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
@@ -14,7 +14,10 @@ import { bareName } from '../words/user-change.ts'
 /** The largest page of the Admin API. */
 const size = 1000
 
-/** No event tells that time runs out, and the list counts it in minutes. */
+/**
+ * Poll, since no event is sent as a token's remaining time runs down, and the list shows that time in
+ * minutes.
+ */
 const reloadMs = 30_000
 
 export function UsersView() {
@@ -23,7 +26,7 @@ export function UsersView() {
   const users = data.filter(({ subject }) => subject === null)
   const signIns = data.filter(({ subject }) => subject !== null)
   const disabled = users.filter(({ enabled }) => !enabled).length
-  const sentence = [
+  const headlineParts = [
     users.length === 0 ? 'No users yet' : counted(users.length, 'user'),
     disabled > 0 && `${disabled} disabled`,
     signIns.length > 0 && counted(signIns.length, 'sign-in'),
@@ -35,9 +38,9 @@ export function UsersView() {
   )
   return (
     <>
-      <Reading title="Users" sentence={sentence.filter((part) => part).join(', ')}>
+      <ViewHeading title="Users" headline={headlineParts.filter((part) => part).join(', ')}>
         Each user has a token and roles. Tokens defined in node settings also work, but are not listed here.
-      </Reading>
+      </ViewHeading>
       <Failure error={error} />
       <Section title="Users" end={add}>
         {users.length > 0 && <UserTable users={users} lastHead="Comment" />}
@@ -51,7 +54,7 @@ export function UsersView() {
   )
 }
 
-/** Returns users and sign-ins by name. */
+/** Returns users and sign-ins, sorted by name. */
 async function readUsers(): Promise<readonly User[]> {
   const users: User[] = []
   let offset: string | undefined

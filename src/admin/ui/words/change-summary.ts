@@ -1,4 +1,4 @@
-// A change in a few words.
+// Summarizes a logged change in a few words, for the Admin UI.
 
 import type { Row } from '../../../base/json.ts'
 import type { Change, ShownEvent } from '../../../reports/cluster-activity.ts'
@@ -37,7 +37,7 @@ export function summarize({ event, first, position }: Change): ChangeSummary {
   }
 }
 
-/** For narrow columns: a row that belongs to another one goes by the name of that. */
+/** For narrow columns: a row that belongs to another row is shown under its owner's name. */
 export function summarizeBriefly(change: Change): Pick<ChangeSummary, 'subject' | 'detail'> {
   const { entity, operation, old, new: next } = change.event
   const [summary, kind, row] = [summarize(change), kindOfTable(entity), next ?? old ?? {}]
@@ -51,11 +51,12 @@ export function summarizeBriefly(change: Change): Pick<ChangeSummary, 'subject' 
 export function summarizeEvent(event: ShownEvent): ChangeSummary {
   const { entity, operation, old, new: next, changed } = event
   const row = next ?? old ?? {}
-  if (entity === 'nodes') return own(nodeName(String(row.name)), 'node', nodeVerb(event))
+  if (entity === 'nodes') return authorlessSummary(nodeName(String(row.name)), 'node', nodeVerb(event))
   if (operation === 'reset' && next) return summarizeActivation(event)
-  if (operation === 'check') return own(`The table ${row.table}`, 'Postgres', 'was compared on all nodes')
+  if (operation === 'check')
+    return authorlessSummary(`The table ${row.table}`, 'Postgres', 'was compared on all nodes')
   if (!(operation in verbs))
-    return own(
+    return authorlessSummary(
       'The database',
       'Postgres',
       operation === 'genesis' ? 'was set up' : 'was migrated or restored',
@@ -80,13 +81,16 @@ function summarizeUser(event: ShownEvent): ChangeSummary {
   const { operation, actor } = event
   const [user, verb] = [changedUser(event), verbs[operation] as string]
   const isAutomatic = automaticActors.includes(actor ?? '')
-  if (!user && isAutomatic) return own('A user', 'user', operation === 'create' ? 'signed in' : 'left')
+  if (!user && isAutomatic)
+    return authorlessSummary('A user', 'user', operation === 'create' ? 'signed in' : 'left')
   if (!user)
     return { subject: 'A user', noun: 'user', detail: verb, sentence: `${actorOf(event)} ${verb} a user` }
   const noun = user.isSignIn ? 'sign-in' : 'user'
   const subject = user.isSignIn ? `sign-in for ${user.name}` : `user ${user.name}`
-  if (actor === 'expiry') return { ...own(`The ${subject}`, noun, 'expired'), subject: user.name }
-  if (isAutomatic) return own(user.name, noun, operation === 'create' ? 'signed in' : 'signed out')
+  if (actor === 'expiry')
+    return { ...authorlessSummary(`The ${subject}`, noun, 'expired'), subject: user.name }
+  if (isAutomatic)
+    return authorlessSummary(user.name, noun, operation === 'create' ? 'signed in' : 'signed out')
   const fields = userDifferences(event).map(({ label }) => label.toLowerCase())
   const detail = operation === 'update' ? fields.join(', ') || 'saved without changes' : verb
   return { subject: user.name, noun, detail, sentence: `${actorOf(event)} ${verb} the ${subject}` }
@@ -131,6 +135,6 @@ function nodeVerb({ old, new: row }: ShownEvent): string {
   return { left: 'left', leaving: 'started leaving' }[String(row.status)] ?? arrival
 }
 
-function own(subject: string, noun: string, verb: string): ChangeSummary {
+function authorlessSummary(subject: string, noun: string, verb: string): ChangeSummary {
   return { subject, noun, detail: verb, sentence: `${subject} ${verb}` }
 }

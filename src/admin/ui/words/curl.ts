@@ -1,10 +1,10 @@
-// Reads a request that is pasted as a URL or as a curl command, and writes words for a shell.
+// Parses a request that is pasted as a URL or as a curl command, and quotes arguments for a shell.
 import { parseCurlCommand, requestOf } from '../../../base/http/curl-command.ts'
 
 export interface PastedRequest {
   readonly method: string
   readonly url: string
-  /** One a line. */
+  /** One header per line. */
   readonly headers: string
 }
 
@@ -21,7 +21,10 @@ function pastedCurl(words: readonly string[]): PastedRequest | undefined {
   return url === undefined ? undefined : { method, url: withScheme(url), headers: headers.join('\n') }
 }
 
-/** A field of one line has turned the breaks of continued lines into blanks, or removed them. */
+/**
+ * Splits a shell command into arguments. A single-line input has already replaced the line breaks after `\`
+ * with spaces, or removed them.
+ */
 function splitWords(text: string): string[] {
   const words = text.replace(/\s\\\s/g, ' ').match(/(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^\s'"\\])+/gs) ?? []
   return words.map((word) =>
@@ -40,6 +43,6 @@ export function withoutSecrets(url: string): string {
   return url.replace(/[?#].*/s, '').replace(/(?<=:\/\/)[^/]*@/, '')
 }
 
-export function shellWord(text: string): string {
+export function shellQuote(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }

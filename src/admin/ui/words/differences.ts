@@ -8,14 +8,14 @@ import { capitalized } from './numbers.ts'
 
 export interface Difference {
   readonly label: string
-  /** Of a list, only the members that went or came. */
+  /** For a list, only the elements that were removed or added. */
   readonly removed: readonly string[]
   readonly added: readonly string[]
 }
 
 export const mask = '******'
 
-/** The gateway sets them. */
+/** Fields that the gateway sets, which are not shown. */
 const implied = ['id', 'created_at', 'updated_at']
 
 const spellings: Readonly<Record<string, string>> = {
@@ -25,7 +25,7 @@ const spellings: Readonly<Record<string, string>> = {
   passive: 'passive check',
 }
 
-/** By path, for fields whose names say too little. */
+/** Labels by field path, for fields whose names are unclear. */
 const labels: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     ['second', 'minute', 'hour', 'day', 'month', 'year'].map((period) => [
@@ -44,7 +44,7 @@ const labels: Readonly<Record<string, string>> = {
   'healthchecks.active.unhealthy.http_failures': 'Errors until unhealthy',
 }
 
-/** @param path  with dots between records */
+/** @param path  the dot-separated path of a field */
 export function labelOf(path: string): string {
   if (Object.hasOwn(labels, path)) return labels[path] as string
   const names = path.replace(/^(config|healthchecks)\./, '').split('.')
@@ -66,7 +66,7 @@ export function differenceOf(path: string, before: Json = null, after: Json = nu
     old.filter((line) => !next.includes(line)),
     next.filter((line) => !old.includes(line)),
   ]
-  // A list in another order, or a secret.
+  // Nothing differs visibly if a list was reordered or a secret changed. Show both sides in full then.
   const looksEqual = removed.length + added.length === 0
   return { label: labelOf(path), removed: looksEqual ? old : removed, added: looksEqual ? next : added }
 }
@@ -101,7 +101,7 @@ export function differencesOf(
 
 function compare(path: string, before: Json, after: Json): Difference[] {
   if (isSame(before, after)) return []
-  // The names within `headers` are a part of its value, and no fields.
+  // The names within `headers` are part of its value, not separate fields.
   const isOneValue = path in referencedKinds || path === 'headers'
   if (isOneValue || ![before, after].every((value) => value === null || isObject(value)))
     return [differenceOf(path, before, after)]

@@ -6,7 +6,10 @@ export interface Filter {
   readonly named: Readonly<Record<string, readonly string[]>>
 }
 
-/** @param names  others count as words, since addresses have a colon, too */
+/**
+ * @param names  the known filter names; any other `name:value` counts as a search word, since addresses
+ *   contain a colon too
+ */
 export function parseFilter(text: string, names: readonly string[]): Filter {
   const named: Record<string, string[]> = {}
   const words = text.replace(/(?<=^|\s)(\w+):("[^"]*"?|\S*)/g, (all, typed: string, value: string) => {

@@ -1,8 +1,8 @@
 import { cluster } from '../state/cluster.ts'
 
 /**
- * Shortens `<host>_<address>_<id>` to the host. If another node runs on the same one, the port follows, or
- * the start of a data plane's id.
+ * Shortens a node name of the form `<host>_<address>_<id>` to the host. If another node runs on the same
+ * host, appends the port, or the start of a data plane's id.
  */
 export function nodeName(name: string): string {
   const members = cluster.value?.data ?? []

@@ -6,7 +6,7 @@ export function labelOf({ address, target }: TargetState): string {
   return address ?? target
 }
 
-export function isOut({ unhealthy_on }: TargetState): boolean {
+export function isUnhealthy({ unhealthy_on }: TargetState): boolean {
   return unhealthy_on.length > 0
 }
 
@@ -15,10 +15,10 @@ export function takesRequests(target: TargetState): boolean {
 }
 
 function isUsable(target: TargetState): boolean {
-  return target.weight > 0 && target.address !== null && !isOut(target)
+  return target.weight > 0 && target.address !== null && !isUnhealthy(target)
 }
 
-/** True for an address that gets requests although it fails them. */
+/** True for an address that gets requests although many of them fail. */
 export function isFailing(target: TargetState): boolean {
   return isUsable(target) && hasManyErrors(target.recent)
 }
@@ -29,12 +29,12 @@ const failures: Readonly<Record<string, string>> = {
   http: 'it returned errors',
 }
 
-/** Returns why an address is out or fails. */
+/** Returns why an address is unhealthy or failing. */
 export function reasonOf(target: TargetState): string {
   const { address, outages, last_failure: last } = target
   const outage = outages.at(-1)
   if (address === null) return 'its host name does not resolve'
-  if (isOut(target) && !outage?.failure) return 'it was marked unhealthy manually'
+  if (isUnhealthy(target) && !outage?.failure) return 'it was marked unhealthy manually'
   if (last?.reason.includes('ECONNREFUSED'))
     return `nothing is listening on port ${address.split(':').at(-1)}`
   const kind = failures[last?.failure ?? outage?.failure ?? ''] ?? 'its requests failed'

@@ -1,9 +1,9 @@
-// A change of a user or a sign-in in a few words. Users are no entities, so they have no kind.
+// Describes a change to a user or a sign-in. Users are not ordinary entities, so they have no `Kind`.
 import type { Row } from '../../../base/json.ts'
 import type { ShownEvent } from '../../../reports/cluster-activity.ts'
 import { signInPrefix } from '../../../reports/users.ts'
 import { type Difference, differencesOf, mask } from './differences.ts'
-import { dayOf, minuteOf } from './numbers.ts'
+import { formatDay, formatTime } from './numbers.ts'
 
 export const usersTable = 'gateway_rbac_users'
 
@@ -25,7 +25,7 @@ export function userDifferences({ old, new: next }: ShownEvent): Difference[] {
 
 /** `31 Dec, 14:05`. */
 export function expiryOf(at: number): string {
-  return `${dayOf(at)}, ${minuteOf(at)}`
+  return `${formatDay(at)}, ${formatTime(at)}`
 }
 
 function readable({ token_hash: _, expires_at: at, ...row }: Row): Row {

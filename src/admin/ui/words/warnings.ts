@@ -1,8 +1,8 @@
-// The warnings of a write: values that are stored, but will not do what their author means.
+// The warnings of a write: values that are stored, but will not do what their author intends.
 
 /**
- * Browsers join the lines of a header with commas, which warnings contain too. Each begins with the path of
- * its field.
+ * Browsers join the lines of a header with commas, which warnings contain too. So split only where the next
+ * warning begins, with the path of its field.
  */
 export function parseWarnings(headers: Headers): readonly string[] {
   const lines = headers.get('X-Troop-Warning')?.split(/, (?=[\w.[\]-]+: )/) ?? []

@@ -8,7 +8,7 @@ import { readAppliedFile } from '../../../../src/admin/declarative/applied-file.
 import { GatewayConfiguration } from '../../../../src/admin/declarative/configuration.ts'
 import { deriveId } from '../../../../src/admin/declarative/planning/entity-ids.ts'
 import { ChangeLog } from '../../../../src/admin/history/change-log.ts'
-import { rewindBy } from '../../../../src/admin/history/past.ts'
+import { createRewind } from '../../../../src/admin/history/past.ts'
 import { UndoPlanner } from '../../../../src/admin/history/undo-planner.ts'
 import { systemClock } from '../../../../src/base/clock.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
@@ -135,7 +135,7 @@ describeWithKeyring('a job that reads only the consumers that it concerns', (key
 
   function configuration(changeLog = new ChangeLog(database)): GatewayConfiguration {
     const history = {
-      rewind: rewindBy({ changeLog, model }),
+      rewind: createRewind({ changeLog, model }),
       undoPlanner: new UndoPlanner({ changeLog, model, clock }),
     }
     const random = { ...systemRandom, hex: () => `generated${generated++}` }

@@ -52,7 +52,7 @@ const modelOf = (plugins = pluginTypes([])) =>
   new GatewayModel({ plugins, clock: systemClock, random: systemRandom })
 const model = modelOf()
 const kinds = configuredKinds(model.entities)
-const { roleOf, isGuard } = pluginRoles(model)
+const { roleOf, isSecurityPlugin: isGuard } = pluginRoles(model)
 /** Without these fields, canary and compression count as custom plugins. */
 const ownFields = { canary_by_header_name: null, types: [], min_length: 0, encodings: [] }
 const pluginRow = (name: string, config: JsonObject = ownFields) => ({ name, config }) as PluginRow
@@ -92,7 +92,7 @@ function eventsBetween(former: StoredRows, now: StoredRows): TableEvent[] {
 function openingsOfUndo(former: StoredRows, stored: StoredRows, known = model): string[] {
   const events = eventsBetween(former, stored)
   const inverse = invert({ entities: known.entities, events, stored, nowMs: 0 })
-  expect(inverse.obstacles).to.deep.equal([])
+  expect(inverse.blockers).to.deep.equal([])
   const history = { events, first: 1, last: 1 }
   return findOpenings(inverse, { model: known, stored, history, nowMs: 0 }).map(({ message }) => message)
 }

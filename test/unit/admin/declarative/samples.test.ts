@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { readGateway } from '../../../../src/admin/declarative/declarative.ts'
-import type { Entry, Outside } from '../../../../src/admin/declarative/entry.ts'
+import type { Entry, ExternalReference } from '../../../../src/admin/declarative/entry.ts'
 import { systemClock } from '../../../../src/base/clock.ts'
 import { isObject, type Json, type JsonObject } from '../../../../src/base/json.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
@@ -143,7 +143,7 @@ function shown(model: GatewayModel, { entity, fields, references }: Entry): Json
   })
 }
 
-function idOf(other: Entry | Outside | undefined): Json {
+function idOf(other: Entry | ExternalReference | undefined): Json {
   if (!other || !('entity' in other)) return null
   const { entity, fields } = other
   return {

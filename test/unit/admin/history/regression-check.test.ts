@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { judge } from '../../../../src/admin/history/regression-check.ts'
+import { checkForRegression } from '../../../../src/admin/history/regression-check.ts'
 import { addCounts, noCounts, ResponseTally } from '../../../../src/admin/history/response-tally.ts'
 import type { ResponseCounts, Responses } from '../../../../src/reports/cluster-activity.ts'
 
@@ -32,8 +32,12 @@ describe('the judgement of open requests', () => {
     it(`${claim}, with and without a canary`, () => {
       const before = responses(usual)
       for (const { rises } of [
-        judge({ routes: [shop], before, after: responses(changed) }),
-        judge({ routes: [{ ...shop, canary: 'only' }], before, after: responses(usual, changed) }),
+        checkForRegression({ routes: [shop], before, after: responses(changed) }),
+        checkForRegression({
+          routes: [{ ...shop, canary: 'only' }],
+          before,
+          after: responses(usual, changed),
+        }),
       ])
         expect(rises.map(({ kind }) => kind)).deep.equal(kinds)
     })
@@ -56,14 +60,16 @@ describe('the judgement of a canary with more refusals than its original', () =>
   ]
   for (const [claim, before, verdict] of cases)
     it(claim, () => {
-      expect(judge({ routes: [{ ...shop, canary: 'only' }], before, after })).include({ verdict })
+      expect(checkForRegression({ routes: [{ ...shop, canary: 'only' }], before, after })).include({
+        verdict,
+      })
     })
 })
 
 describe('the judgement of a deleted route', () => {
   it('holds if the first reading has caught a request between two of its counters', () => {
     const counts = (requests: number, client_errors = 0) => ({ requests, errors: 0, client_errors })
-    const { rises } = judge({
+    const { rises } = checkForRegression({
       routes: [{ ...shop, action: 'delete' }],
       before: { seconds: 30, all: counts(100), unrouted: 0, routes: { shop: counts(100) } },
       after: { seconds: 30, all: counts(100, 100), unrouted: 101, routes: {} },

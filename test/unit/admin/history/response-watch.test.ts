@@ -1,6 +1,6 @@
 // The watch after a change, on seeded traffic of three nodes and a clock that only the watch moves.
 import { expect } from 'chai'
-import { type Watched, watchResponses } from '../../../../src/admin/history/response-watch.ts'
+import { type WatchResult, watchResponses } from '../../../../src/admin/history/response-watch.ts'
 import type { ResponseList } from '../../../../src/reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../../../src/reports/configuration-change.ts'
 import { chanceFor } from '../../../simulation/chance.ts'
@@ -61,7 +61,7 @@ class NodeCounts {
   }
 }
 
-function watch(scene: Scene, seed = 1): Promise<Watched> {
+function watch(scene: Scene, seed = 1): Promise<WatchResult> {
   const random = chanceFor(seed, 'traffic')
   const nodes = new Map(['a', 'b', 'c'].map((name) => [name, new NodeCounts()]))
   const pass = (flows: Flows) => {
@@ -108,7 +108,7 @@ async function verdictsOf(scene: Scene, length = 10): Promise<string[]> {
   return [...new Set(runs.map(({ verdict }) => verdict))]
 }
 
-const risesOf = ({ rises }: Watched) => rises.map(({ kind, route }) => [kind, route?.id])
+const risesOf = ({ rises }: WatchResult) => rises.map(({ kind, route }) => [kind, route?.id])
 
 const fine = { perSecond: 3 }
 const flaky = { perSecond: 3, errors: 0.05 }

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import { nameNodes } from '../../../../src/admin/server/delivery.ts'
+import { setDeliveryHeaders } from '../../../../src/admin/server/delivery.ts'
 
 function laggingHeaderOf(count: number): { names: string[]; header: string } {
   const names = Array.from({ length: count }, (_, i) => `gateway-${i}_data-plane_${'f'.repeat(32)}`)
   const headers = new Map<string, string>()
-  nameNodes(headers as never, { applied: 1, of: count + 1, lagging: names })
+  setDeliveryHeaders(headers as never, { applied: 1, of: count + 1, lagging: names })
   return { names, header: headers.get('X-Troop-Lagging') ?? '' }
 }
 

@@ -1,8 +1,11 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { expect } from 'chai'
 import type { Context } from 'koa'
+import {
+  type AccessControlOptions,
+  createAccessControl,
+} from '../../../../src/admin/server/access-control.ts'
 import type { AdminError } from '../../../../src/admin/server/errors.ts'
-import { createGuard, type GuardOptions } from '../../../../src/admin/server/guard.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { contextOf, fakeSocket, noTokens, OneUser, userWith } from '../../../support/admin/request-context.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
@@ -15,8 +18,8 @@ const foreign = { host: 'evil.example' }
 const withToken = (token: string) => ({ authorization: `Bearer ${token}` })
 
 /** Returns a function that passes a request through a guard. Its status is 200 if the handler has run. */
-function guarded(options: Partial<GuardOptions> = {}, handle = () => {}) {
-  const guard = createGuard({
+function guarded(options: Partial<AccessControlOptions> = {}, handle = () => {}) {
+  const guard = createAccessControl({
     ...noTokens,
     listens: [{ host: '127.0.0.1', port: 8001 }],
     hostname: 'GW-1.example.com',
@@ -187,7 +190,7 @@ describe('the guard of an Admin API', () => {
       const verifyUser = (signed: string) => (signed === 'forged' ? undefined : `signed ${signed}`)
       const callerOf = async (
         headers: IncomingHttpHeaders,
-        options: Partial<GuardOptions> = { verifyUser },
+        options: Partial<AccessControlOptions> = { verifyUser },
       ) =>
         (await guarded({ tokens: ['ci:root'], ...options })('GET /', { ...withToken('root'), ...headers }))
           .state.caller

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import { rootCertificates } from 'node:tls'
 import { expect } from 'chai'
 import { formHintsOf } from '../../../../src/admin/kong3/form-hints.ts'
-import { hasEffect, usualFieldsOf } from '../../../../src/admin/ui/forms/field-choice.ts'
+import { hasEffect, mainFieldsOf } from '../../../../src/admin/ui/forms/field-choice.ts'
 import { type FieldSchema, formFieldsOf } from '../../../../src/admin/ui/forms/form-field.ts'
 import { groupOrder, groupPlugins } from '../../../../src/admin/ui/forms/plugin-groups.ts'
 import { caCertificates, kindOfEntity, plugins, routes, vaults } from '../../../../src/admin/ui/kinds.ts'
@@ -33,7 +33,7 @@ describe('the Admin UI', () => {
       const settings = fieldsOf(pluginTypeOf(plugin)).filter(
         (field) => field.path.startsWith('config.') && hasEffect(subject, field),
       )
-      const usual = usualFieldsOf(subject, settings).map(({ path }) => path.slice('config.'.length))
+      const usual = mainFieldsOf(subject, settings).map(({ path }) => path.slice('config.'.length))
       expect(usual, plugin.name).to.have.length.within(1, 7)
       expect(usual, plugin.name).to.deep.equal(plugin.about?.usualFields ?? usual)
       expect(settings.map(({ path }) => path).join(), plugin.name).not.to.match(
@@ -55,7 +55,7 @@ describe('the Admin UI', () => {
     })
     const subject = { kind: plugins, hint: hintOf(plugin) }
     const fields = fieldsOf(pluginTypeOf(plugin)).filter((field) => hasEffect(subject, field))
-    expect(usualFieldsOf(subject, fields).map(({ path }) => path)).to.deep.equal([
+    expect(mainFieldsOf(subject, fields).map(({ path }) => path)).to.deep.equal([
       'config.late',
       'config.needed',
     ])

@@ -1,6 +1,6 @@
 // What people type into the search field of the page.
 import { expect } from 'chai'
-import { parseRequest, shellWord, withoutSecrets } from '../../../../src/admin/ui/words/curl.ts'
+import { parseRequest, shellQuote, withoutSecrets } from '../../../../src/admin/ui/words/curl.ts'
 import { filterTerm, parseFilter } from '../../../../src/admin/ui/words/filter.ts'
 
 describe('pasted request', () => {
@@ -38,7 +38,7 @@ describe('pasted request', () => {
   })
 
   it('is written so that a shell takes it as one word', () => {
-    expect(['http://a.test/x', "a b'$(c)"].map(shellWord)).to.deep.equal([
+    expect(['http://a.test/x', "a b'$(c)"].map(shellQuote)).to.deep.equal([
       'http://a.test/x',
       `'a b'\\''$(c)'`,
     ])

@@ -1,7 +1,11 @@
 import { PassThrough } from 'node:stream'
 import { json } from 'node:stream/consumers'
 import { expect } from 'chai'
-import { errorOf, refusal, undoRefusal } from '../../../../src/admin/declarative/configuration.ts'
+import {
+  errorOf,
+  rejectionReport,
+  undoRejectionReport,
+} from '../../../../src/admin/declarative/configuration.ts'
 import { ChangeWatch } from '../../../../src/cli/config/change-watch.ts'
 import { watchLines } from '../../../../src/cli/config/watch-report.ts'
 import { Printer } from '../../../../src/cli/printer.ts'
@@ -21,7 +25,7 @@ describe('the watch of a change', () => {
 
   it('names the change by its digest, and advises no undo of its position if the change is lost', async () => {
     const stamp = { position: 7, digest: 'a'.repeat(64) }
-    const lost = undoRefusal([errorOf({ code: 'change-lost', message: 'the log no longer has it' })])
+    const lost = undoRejectionReport([errorOf({ code: 'change-lost', message: 'the log no longer has it' })])
     let readings = 0
     let asked: unknown
     admin.answer = async (request, response) => {
@@ -38,7 +42,7 @@ describe('the watch of a change', () => {
       printer: new Printer(new PassThrough()),
     })
     const routes = [{ id: '5b1c', name: 'orders', action: null }]
-    const report = await watch.follow({ ...refusal([]), outcome: 'saved', ...stamp, routes })
+    const report = await watch.follow({ ...rejectionReport([]), outcome: 'saved', ...stamp, routes })
     expect(asked).to.include(stamp)
     expect(report.outcome).to.equal('lost')
     expect(watchLines(report, { change: 'troop undo 7', undo: '' }).join()).not.to.include('undo 7')

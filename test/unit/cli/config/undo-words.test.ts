@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { undoRefusal } from '../../../../src/admin/declarative/configuration.ts'
+import { undoRejectionReport } from '../../../../src/admin/declarative/configuration.ts'
 import {
   parseUndone,
   type UndoFilters,
@@ -40,7 +40,7 @@ describe('the words of troop undo', () => {
       at,
       actor: position === 5 ? 'jon' : 'deck',
     }))
-    expect(undoneLines({ ...undoRefusal([]), undoes }, 0)[1]).to.equal(
+    expect(undoneLines({ ...undoRejectionReport([]), undoes }, 0)[1]).to.equal(
       'Undo of 10 changes between these: 9 by deck and 1 by jon',
     )
   })

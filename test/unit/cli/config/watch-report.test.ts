@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { undoRefusal } from '../../../../src/admin/declarative/configuration.ts'
+import { undoRejectionReport } from '../../../../src/admin/declarative/configuration.ts'
 import { type WatchReport, watchLines } from '../../../../src/cli/config/watch-report.ts'
 
 describe('the outcome of a watch in words', () => {
@@ -62,7 +62,9 @@ describe('the outcome of a watch in words', () => {
       { count: 20, requests: 20 },
     ]
     const place = { hint: null, file: null, line: null, entity: null, field: null }
-    const undo = undoRefusal([{ code: 'rows-changed', message: 'mira changed route orders', ...place }])
+    const undo = undoRejectionReport([
+      { code: 'rows-changed', message: 'mira changed route orders', ...place },
+    ])
     const rises = [{ kind: 'errors', route, before, after, isSevere: true }] as const
     expect(linesOf({ outcome: 'left', rises, undo })).to.deep.equal([
       'error',

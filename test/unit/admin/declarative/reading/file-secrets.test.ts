@@ -17,7 +17,7 @@ describe('the masked errors of a file', () => {
     const options = { model, environment: { V: value }, fillsAll: true }
     const { errors, warnings, secrets } = await readGateway([{ name: 'kong.json', bytes }], options)
     return [...errors, ...warnings]
-      .map((fault) => secrets.maskFault(fault.toJSON()))
+      .map((fault) => secrets.maskError(fault.toJSON()))
       .flatMap(({ message, hint }) => [message, hint])
   }
 
@@ -125,7 +125,7 @@ describe('the secrets of a file', () => {
     })
     const message = 'hush-one, 1234567, {vault://env/c}, request-transformer'
     const masked = (entity: string | null) =>
-      secrets.maskFault({ message, hint: null, entity, field: 'config' } as ReportedError)
+      secrets.maskError({ message, hint: null, entity, field: 'config' } as ReportedError)
     expect(masked('plugin request-transformer')).to.deep.equal({
       message: message.replace('hush-one', '******'),
       hint: null,

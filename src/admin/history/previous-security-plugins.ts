@@ -1,7 +1,8 @@
-// Finds the guards that a route, a service or a consumer had, and that an undo does not bring back with it.
+// Finds the security plugins that a route, a service or a consumer used to have, and that an undo does not
+// restore along with it.
 //
-// decK and people delete a thing piece by piece, its plugins first. So the guards that were removed shortly
-// before it count as its former guards, too.
+// decK and operators delete an entity piece by piece, starting with its plugins. So security plugins that
+// were removed shortly before the entity count too.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Json, Row } from '../../base/json.ts'
@@ -11,17 +12,22 @@ import type { LoggedChange } from '../../event-log/event-pages.ts'
 import type { ConsumerRow, PluginRow, RouteRow, ServiceRow, Unchecked } from '../../model/entity-rows.ts'
 import { callersOf } from '../../model/plugin-precedence.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import { hasSameSettings } from '../declarative/guards/guard-comparison.ts'
-import { Guards, isOn, lastOfEach, type RouteScope } from '../declarative/guards/guards.ts'
+import {
+  appliesToRoute,
+  lastOfEach,
+  type RouteScope,
+  SecurityPluginIndex,
+} from '../declarative/guards/guards.ts'
 import type { PluginRoles } from '../declarative/guards/plugin-roles.ts'
+import { hasSameSettings } from '../declarative/guards/security-comparison.ts'
 import { rowsOf } from '../declarative/guards/typed-rows.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
 import type { ChangeLog } from './change-log.ts'
 import { readTables, type TableEvent } from './change-search.ts'
 
 /**
- * A guard counts as lost if it was removed at most this long before the undone changes. A route that served
- * longer without its guard is taken to be open on purpose. The longest sync by decK takes minutes.
+ * A security plugin counts as lost if it was removed at most this long before the undone changes. A route
+ * that ran longer without it is assumed to be open on purpose. The longest decK sync takes minutes.
  */
 const lookBackMs = 3_600_000
 
@@ -35,22 +41,22 @@ const routingTables = [gatewayTables.routes.name, gatewayTables.services.name]
  * The event log's entries for plugins, groups and their owners, from before the undone changes until now.
  * Each table's events are in log order.
  */
-export interface GuardHistory {
+export interface SecurityHistory {
   readonly events: readonly TableEvent[]
-  /** The positions of the first and the last event that the undo takes back. */
+  /** The positions of the first and the last event that the undo reverts. */
   readonly first: Position
   readonly last: Position
 }
 
-export const noGuardHistory: GuardHistory = { events: [], first: 0, last: 0 }
+export const emptySecurityHistory: SecurityHistory = { events: [], first: 0, last: 0 }
 
 /** @param consumers  the consumers that the undo restores; an import can log millions of others */
-export async function readGuardHistory(
+export async function readSecurityHistory(
   changeLog: ChangeLog,
   undone: readonly LoggedChange[],
   head: Position,
   consumers: readonly string[],
-): Promise<GuardHistory> {
+): Promise<SecurityHistory> {
   const [first, last] = [undone[0], undone.at(-1)] as [LoggedChange, LoggedChange]
   const after = (await changeLog.positionAt(first.at - lookBackMs)) ?? (await changeLog.ends()).oldest
   const window = { after: Math.min(after, first.position - 1), until: head }
@@ -69,7 +75,7 @@ interface PluginEvent extends TableEvent {
   readonly new: PluginRow | null
 }
 
-/** A guard, or the membership in an acl group or a consumer group. */
+/** A security plugin, or a membership in an acl group or a consumer group. */
 type LostRow = Unchecked<PluginRow> & { readonly group?: Json }
 
 interface Loss<Lost extends Row = LostRow> {
@@ -82,12 +88,15 @@ interface Loss<Lost extends Row = LostRow> {
  * The methods return a phrase such as `key-auth, which mira deleted in change 7`, or undefined if nothing is
  * lost.
  */
-export class FormerGuards {
-  readonly #before: Guards
-  readonly #afterwards: Guards
+export class PreviousSecurityPlugins {
+  readonly #before: SecurityPluginIndex
+  readonly #planned: SecurityPluginIndex
   /** The last event that changed or deleted each plugin, by the plugin's id. */
   readonly #lastEvents: ReadonlyMap<Id, TableEvent>
-  /** The removed guards from before the last undone event, by the id of their consumer, route or service. */
+  /**
+   * The security plugins that were removed up to the last undone event, by the id of their consumer, route or
+   * service.
+   */
   readonly #removed: ReadonlyMap<Id, readonly Loss<PluginRow>[]>
   /** The memberships that were removed and that the undo does not restore, by the consumer's id. */
   readonly #groupsLeft: ReadonlyMap<Id, readonly Loss[]>
@@ -97,30 +106,35 @@ export class FormerGuards {
    */
   readonly #createdAt: ReadonlyMap<Id, Position>
 
-  /** @param final  the rows after the undo, of which `afterwards` has the guards */
+  /** @param final  the rows after the undo; `planned` indexes their security plugins */
   constructor(
-    { events, first, last }: GuardHistory,
+    { events, first, last }: SecurityHistory,
     stored: StoredRows,
     final: StoredRows,
-    afterwards: Guards,
+    planned: SecurityPluginIndex,
   ) {
-    const { roles } = afterwards
+    const { roles } = planned
     const eventsOf = (...tables: readonly string[]) => events.filter(({ entity }) => tables.includes(entity))
     const plugins = eventsOf(pluginTable) as PluginEvent[]
     const since = plugins.filter(({ position }) => position >= first)
-    this.#before = new Guards(new Map([['plugins', rewind(rowsOf(stored, 'plugins'), since)]]), roles)
-    this.#afterwards = afterwards
+    this.#before = new SecurityPluginIndex(
+      new Map([['plugins', rewind(rowsOf(stored, 'plugins'), since)]]),
+      roles,
+    )
+    this.#planned = planned
     this.#lastEvents = new Map(plugins.map((event) => [event.old?.id, event]))
 
-    const places = new Set(afterwards.all.map(placeOf))
-    // A change between the undone ones can add a guard, which `#before` then lacks.
+    const plannedScopes = new Set(planned.all.map(scopeKeyOf))
+    // A change between the undone ones can add a security plugin, which `#before` then lacks.
     const added = new Set(since.filter(({ position }) => position <= last).map((event) => event.new?.id))
     const wasThere = ({ position, old }: PluginEvent) => position <= last || added.has(old?.id)
     const removed = plugins
-      .filter((event) => removesGuard(event, roles) && wasThere(event))
+      .filter((event) => removesSecurityPlugin(event, roles) && wasThere(event))
       .map(toLoss<PluginRow>)
     this.#removed = Map.groupBy(
-      lastOfEach(removed, ({ row }) => placeOf(row)).filter(({ row }) => !places.has(placeOf(row))),
+      lastOfEach(removed, ({ row }) => scopeKeyOf(row)).filter(
+        ({ row }) => !plannedScopes.has(scopeKeyOf(row)),
+      ),
       ({ row }) => callersOf(row) ?? row.route ?? row.service ?? null,
     )
     const memberships = new Set(membershipKinds.flatMap((kind) => final.get(kind) ?? []).map(membershipOf))
@@ -138,29 +152,32 @@ export class FormerGuards {
   }
 
   /**
-   * Names the guards that the route had before the undone changes, and that other changes have removed or
-   * altered.
+   * Describes the security plugins that the route had before the undone changes, and that other changes have
+   * removed or altered.
    */
-  ofRoute(route: RouteRow): string | undefined {
+  lostByRoute(route: RouteRow): string | undefined {
     return this.#missingOn(route, this.#hadBefore(route))
   }
 
-  ofRestoredRoute(route: RouteRow): string | undefined {
+  lostByRestoredRoute(route: RouteRow): string | undefined {
     const subjects = [null, route.service ?? undefined, route.id]
     const removed = subjects.flatMap((subject) => this.#lostBy(route, this.#removed.get(subject)))
     return this.#missingOn(route, [
-      ...removed.filter(({ row }) => isOn(row, route)),
+      ...removed.filter(({ row }) => appliesToRoute(row, route)),
       ...this.#hadBefore(route),
     ])
   }
 
-  ofRestoredService(service: ServiceRow): string | undefined {
+  lostByRestoredService(service: ServiceRow): string | undefined {
     const anyRoute = { service: service.id }
     return this.#missingOn(anyRoute, this.#lostBy(service, this.#removed.get(service.id)))
   }
 
-  /** @param isDenied  tells whether an acl group, or the consumer group with this id, can be a ban */
-  ofRestoredConsumer(consumer: ConsumerRow, isDenied: (group: Id) => boolean): string | undefined {
+  /**
+   * @param isDenied  whether membership in an acl group, or in the consumer group with this id, can restrict
+   *   access
+   */
+  lostByRestoredConsumer(consumer: ConsumerRow, isDenied: (group: Id) => boolean): string | undefined {
     const bans =
       this.#groupsLeft.get(consumer.id)?.filter(({ row }) => isDenied(row.group ?? row.consumer_group)) ?? []
     return describe(this.#lostBy<LostRow>(consumer, [...(this.#removed.get(consumer.id) ?? []), ...bans]))
@@ -176,14 +193,14 @@ export class FormerGuards {
   }
 
   #hadBefore(route: RouteRow): Loss<PluginRow>[] {
-    const guards = this.#before.runningOn(route).filter(this.#before.roles.isGuard)
-    return guards.map((row) => ({ row, event: this.#lastEvents.get(row.id) }))
+    const securityPlugins = this.#before.runningOn(route).filter(this.#before.roles.isSecurityPlugin)
+    return securityPlugins.map((row) => ({ row, event: this.#lastEvents.get(row.id) }))
   }
 
   #missingOn(route: RouteScope, losses: readonly Loss<PluginRow>[]): string | undefined {
-    const remaining = this.#afterwards.runningOn(route)
-    const replaces = (other: PluginRow, guard: PluginRow) =>
-      hasSameSettings(other, guard) && isDeepStrictEqual(other.protocols, guard.protocols)
+    const remaining = this.#planned.runningOn(route)
+    const replaces = (other: PluginRow, lostPlugin: PluginRow) =>
+      hasSameSettings(other, lostPlugin) && isDeepStrictEqual(other.protocols, lostPlugin.protocols)
     return describe(losses.filter(({ row }) => !remaining.some((other) => replaces(other, row))))
   }
 }
@@ -198,16 +215,20 @@ function rewind(rows: readonly PluginRow[], events: readonly PluginEvent[]): Plu
   return [...byId.values()]
 }
 
-/** True if the event deletes a guard, switches it off or moves it. */
-function removesGuard({ old, new: next }: PluginEvent, { isGuard }: PluginRoles): boolean {
-  return old !== null && isGuard(old) && !(next && isGuard(next) && placeOf(next) === placeOf(old))
+/** True if the event deletes a security plugin, disables it or moves it. */
+function removesSecurityPlugin({ old, new: next }: PluginEvent, { isSecurityPlugin }: PluginRoles): boolean {
+  return (
+    old !== null &&
+    isSecurityPlugin(old) &&
+    !(next && isSecurityPlugin(next) && scopeKeyOf(next) === scopeKeyOf(old))
+  )
 }
 
 function toLoss<Lost extends Row>(event: TableEvent): Loss<Lost> {
   return { row: event.old as Lost, event }
 }
 
-function placeOf({ name, route, service, consumer, consumer_group }: PluginRow): string {
+function scopeKeyOf({ name, route, service, consumer, consumer_group }: PluginRow): string {
   return [name, route, service, consumer, consumer_group].join(' ')
 }
 

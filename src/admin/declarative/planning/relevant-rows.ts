@@ -1,9 +1,10 @@
-// Reads the rows that a job concerns, since a gateway can have millions of consumers.
+// Tracks which rows a job (a plan, an undo or an export) needs, since a gateway can have millions of
+// consumers.
 //
-// A consumer is read with all its credentials, or not at all. Every other kind is read whole, plugins
-// included. So a job gets the result of a full read if it asks for each consumer that it can match, conflict
-// with, cascade to, prune or name. Some of these show only in the stored rows, so the read repeats until the
-// job asks for nothing new. The last read is one snapshot.
+// A consumer is read with all its credentials, or not at all. Every other entity type is read in full,
+// plugins included. So a job gets the same result as from a full read if it requests each consumer that it
+// can match, conflict with, cascade to, prune or mention. Some of these only become known from the stored
+// rows, so the read repeats until the job requests nothing new. The last read is one consistent snapshot.
 
 import type { Json, Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
@@ -18,7 +19,7 @@ import { referencesOf, type Scope } from './plan.ts'
 
 type Entities = ReadonlyMap<string, Entity>
 
-interface Wanted {
+interface RowLookup {
   readonly kind: string
   readonly column: string
   readonly values: Set<Json>
@@ -31,34 +32,34 @@ export const referredKinds = memoize((entities: Entities): ReadonlySet<string> =
   return new Set(references.flatMap(([field, kind]) => (field === 'consumer' ? [] : kind)))
 })
 
-export class ConcernedRows {
+export class RelevantRows {
   /** The kinds of which only some rows are read. */
   readonly partialKinds: readonly string[]
   readonly #entities: Entities
   readonly #tags: readonly string[]
-  readonly #wanted = new Map<string, Wanted>()
+  readonly #lookups = new Map<string, RowLookup>()
   /** The rows of the last read, each as `<kind> <id>`. */
-  #present: ReadonlySet<string> = new Set()
-  #isOutdated = false
+  #lastReadRows: ReadonlySet<string> = new Set()
+  #isStale = false
 
-  /** @param scope  the rows that it manages are concerned */
+  /** @param scope  every row that this scope manages is selected */
   constructor(entities: Entities, { prune, tags = [], created }: Scope = {}) {
     const referred = referredKinds(entities)
-    const isWhole = (prune && tags.length === 0 && !created) || referred.has('consumers')
+    const needsAllRows = (prune && tags.length === 0 && !created) || referred.has('consumers')
     const isPartial = (kind: string) =>
       kind === 'consumers' || (isCredential(entities.get(kind) as Entity) && !referred.has(kind))
-    this.partialKinds = isWhole ? [] : configuredKinds(entities).filter(isPartial)
+    this.partialKinds = needsAllRows ? [] : configuredKinds(entities).filter(isPartial)
     this.#entities = entities
     this.#tags = tags
     for (const [kind = '', id] of created?.map((row) => row.split(' ')) ?? []) this.add(kind, 'id', id)
   }
 
-  /** True if a row is wanted that the last read may lack. */
-  get isOutdated(): boolean {
-    return this.#isOutdated
+  /** True if a row has been requested that the last read may lack. */
+  get isStale(): boolean {
+    return this.#isStale
   }
 
-  /** Undefined if all rows are concerned. */
+  /** Undefined if all rows are needed. */
   get selection(): OwnerSelection | undefined {
     if (this.partialKinds.length === 0) return undefined
     const searches = configuredKinds(this.#entities).flatMap((kind) => this.#searchesOf(kind))
@@ -66,20 +67,20 @@ export class ConcernedRows {
     return { owned, searches }
   }
 
-  /** Asks for the rows with this value. */
+  /** Requests the rows with this value. */
   add(kind: string, column: string, value: Json | undefined, match: ValueMatch = 'exact'): void {
     if (value === undefined || !this.partialKinds.includes(kind)) return
     const field = tableOf(this.#entity(kind)).fields[column]
     if (!field || (typeof value === 'string' && !(field.type === 'id' ? isUuid : isStorable)(value))) return
     const key = `${kind} ${column} ${match}`
-    const wanted = this.#wanted.get(key) ?? { kind, column, values: new Set(), match }
-    if (wanted.values.has(value)) return
-    wanted.values.add(value)
-    this.#wanted.set(key, wanted)
-    if (column !== 'id' || !this.#present.has(`${kind} ${value}`)) this.#isOutdated = true
+    const lookup = this.#lookups.get(key) ?? { kind, column, values: new Set(), match }
+    if (lookup.values.has(value)) return
+    lookup.values.add(value)
+    this.#lookups.set(key, lookup)
+    if (column !== 'id' || !this.#lastReadRows.has(`${kind} ${value}`)) this.#isStale = true
   }
 
-  /** Asks for a row, for its owner, and for the rows that have one of its unique values. */
+  /** Requests a row, its owner, and the rows that share one of its unique values. */
   addRow(entity: Entity, row: Row): void {
     this.add(entity.name, 'id', row.id ?? undefined)
     if (ownerFieldOf(entity)) this.add('consumers', 'id', row.consumer ?? undefined)
@@ -92,23 +93,26 @@ export class ConcernedRows {
     }
   }
 
-  /** Asks for the rows that refer to one which is deleted or gets another id. */
+  /** Requests the rows that refer to a row that is being deleted or getting a new id. */
   addReferrers(kind: string, id: Json | undefined): void {
     for (const partial of this.partialKinds)
       for (const [field, other] of referencesOf(this.#entity(partial)))
         if (other === kind && field !== 'consumer') this.add(partial, field, id)
   }
 
-  /** Takes note of a read with the current `selection`. */
+  /** Records the result of a read with the current `selection`. */
   onRead(stored: StoredRows): void {
     const rowsOf = (kind: string) => (stored.get(kind) ?? []).map(({ id }) => `${kind} ${id}`)
-    this.#present = new Set(this.partialKinds.flatMap(rowsOf))
-    this.#isOutdated = false
+    this.#lastReadRows = new Set(this.partialKinds.flatMap(rowsOf))
+    this.#isStale = false
   }
 
-  /** Asks for the owners of the earlier images that the searches would have found at their time. */
-  addOwnersOf(formerRows: StoredRows): void {
-    for (const [kind, rows] of formerRows)
+  /**
+   * Requests the consumers that own the earlier row versions which the searches would have matched at that
+   * time.
+   */
+  addOwnersOf(previousRows: StoredRows): void {
+    for (const [kind, rows] of previousRows)
       for (const { owner, tags = [], among } of this.#searchesOf(kind)) {
         const values = new Set(among?.values)
         const found = rows.filter((row) =>
@@ -121,9 +125,9 @@ export class ConcernedRows {
   #searchesOf(kind: string): OwnerSearch[] {
     const owners = this.#ownersOf(kind)
     if (!owners) return []
-    // The label of a plugin names its consumer.
+    // The label of a plugin includes its consumer's name.
     if (!this.partialKinds.includes(kind)) return [owners]
-    const byValue = [...this.#wanted.values()].flatMap(({ kind: other, column, values, match }) =>
+    const byValue = [...this.#lookups.values()].flatMap(({ kind: other, column, values, match }) =>
       other === kind ? { ...owners, among: { column, values: [...values], match } } : [],
     )
     return this.#tags.length > 0 ? [...byValue, { ...owners, tags: this.#tags }] : byValue

@@ -1,32 +1,35 @@
-// The requests that were refused or have failed last, a row for each kind. A row opens to its requests, and
-// each leads to its explanation.
+// Lists recently rejected or failed requests, with one row per group of similar requests. A row expands to
+// its requests, and each links to its explanation.
 import { useState } from 'preact/hooks'
 import type { RejectionList, Traffic } from '../../../reports/cluster-activity.ts'
 import { causeOf, violationOf } from '../../../reports/request-failure.ts'
 import { loggedRequestOf, type RequestRecord } from '../../../reports/request-record.ts'
 import { read } from '../state/admin-client.ts'
-import { live, useHeld, useLoad } from '../state/loading.ts'
+import { keepPolling, useFrozenWhileActive, useLoad } from '../state/loading.ts'
 import { href, type Query } from '../state/page-location.ts'
 import { nodeName } from '../words/node-name.ts'
-import { counted, listed, whole } from '../words/numbers.ts'
-import { Failure, Section, Time } from './reading.tsx'
+import { counted, formatInteger, listed } from '../words/numbers.ts'
 import { type RequestLine, RequestTable } from './request-table.tsx'
 import { TableHead } from './table-head.tsx'
+import { Failure, Section, Time } from './view-heading.tsx'
 
-type Refusal = RejectionList['data'][number]
+type RejectedRequest = RejectionList['data'][number]
 
-/** The requests of a kind have the same route, cause and violation, and the newest comes first. */
-type Kind = readonly [key: string, alike: readonly Refusal[]]
+/** The requests of a group have the same route, cause and violation, and the newest comes first. */
+type RequestGroup = readonly [key: string, alike: readonly RejectedRequest[]]
 
-/** Failures, refusals and URLs without a route have their own limits, so that no flood hides the others. */
-const kindsMax = { failed: 20, refused: 20, unrouted: 10 }
+/**
+ * The most groups shown. Failures, rejections and unrouted URLs have separate limits, so that a flood of one
+ * does not hide the others.
+ */
+const maxGroups = { failed: 20, refused: 20, unrouted: 10 }
 
-export function readRefusals(filter: Query): Promise<RejectionList> {
+export function readRejections(filter: Query): Promise<RejectionList> {
   return read<RejectionList>('/cluster/refusals', { service_errors: true, ...filter })
 }
 
 /**
- * Returns the last failure of a route. It prefers one with a reason, which nodes of 0.2.0 do not report.
+ * Returns the last failure of a route. It prefers one with a reason, which 0.2.0 nodes do not report.
  * @param failures  requests with a status from 500, newest first
  */
 export function lastFailureOf(route: string, failures: readonly RequestRecord[]): RequestRecord | undefined {
@@ -34,9 +37,9 @@ export function lastFailureOf(route: string, failures: readonly RequestRecord[])
   return own.find(({ reason }) => reason !== null) ?? own[0]
 }
 
-/** The link has what became of the real request, since the nodes will forget it. */
-export function explainLink(refusal: Refusal): string {
-  const { at, method, scheme, host, path, status, plugin, reason, address, route, consumer } = refusal
+/** The link carries the outcome of the real request, since nodes keep it only briefly. */
+export function explainLink(request: RejectedRequest): string {
+  const { at, method, scheme, host, path, status, plugin, reason, address, route, consumer } = request
   return href('/explain', {
     method,
     url: `${scheme}://${host}${path}`,
@@ -46,34 +49,34 @@ export function explainLink(refusal: Refusal): string {
     by: plugin,
     reason,
     address,
-    crowded_by: refusal.crowded_by,
-    operation: refusal.operation,
-    violation: refusal.violation,
+    crowded_by: request.crowded_by,
+    operation: request.operation,
+    violation: request.violation,
     route: route?.id,
     route_name: route?.name,
-    service: refusal.service?.name ?? refusal.service?.id,
-    ms: refusal.duration_ms,
-    id: refusal.id,
-    node: refusal.node,
-    client: refusal.client,
-    attempts: refusal.attempts,
-    position: refusal.position,
-    api: refusal.api,
-    upstream_status: refusal.upstream_status,
-    sent_status: refusal.sent_status,
-    trace_id: refusal.trace_id,
+    service: request.service?.name ?? request.service?.id,
+    ms: request.duration_ms,
+    id: request.id,
+    node: request.node,
+    client: request.client,
+    attempts: request.attempts,
+    position: request.position,
+    api: request.api,
+    upstream_status: request.upstream_status,
+    sent_status: request.sent_status,
+    trace_id: request.trace_id,
   })
 }
 
 /** @param filter  the id of a route or a service; empty for all requests */
-export function Refusals({ filter }: { readonly filter: Query }) {
-  const { data, error } = useLoad(() => readRefusals(filter), [], live)
+export function Rejections({ filter }: { readonly filter: Query }) {
+  const { data, error } = useLoad(() => readRejections(filter), [], keepPolling)
   const all = data?.data ?? []
-  const { shown, events, release } = useHeld(all, data === undefined)
-  const kinds = [...Map.groupBy(shown, kindKey)]
-  const rows = chooseRows(kinds)
+  const { shown, events, release } = useFrozenWhileActive(all, data === undefined)
+  const requestGroups = [...Map.groupBy(shown, groupKeyOf)]
+  const rows = chooseRows(requestGroups)
   const unanswered = listed(data?.unanswered.map(nodeName) ?? [])
-  const isOutdated = all[0]?.at !== shown[0]?.at
+  const isStale = all[0]?.at !== shown[0]?.at
   return (
     <Section
       title="Recently rejected or failed requests"
@@ -86,17 +89,17 @@ export function Refusals({ filter }: { readonly filter: Query }) {
           <TableHead heads={heads} />
           <tbody>
             {rows.map(([key, alike]) => (
-              <RefusalRows key={key} alike={alike} />
+              <RequestGroupRows key={key} alike={alike} />
             ))}
           </tbody>
         </table>
       )}
       {rows.length > 0 && (
         <p class="under">
-          {kinds.length > rows.length &&
-            `And ${counted(kinds.length - rows.length, 'more group')} of older or less frequent requests. `}
+          {requestGroups.length > rows.length &&
+            `And ${counted(requestGroups.length - rows.length, 'more group')} of older or less frequent requests. `}
           {!filter.service && <Totals filter={filter} />}
-          {isOutdated && (
+          {isStale && (
             <button type="button" class="plain" onClick={release}>
               Show the updated list
             </button>
@@ -107,21 +110,21 @@ export function Refusals({ filter }: { readonly filter: Query }) {
   )
 }
 
-function kindKey(refusal: Refusal): string {
-  return [refusal.route?.id ?? urlOf(refusal), causeOf(refusal), violationOf(refusal)].join(' ')
+function groupKeyOf(request: RejectedRequest): string {
+  return [request.route?.id ?? urlOf(request), causeOf(request), violationOf(request)].join(' ')
 }
 
-/** @param kinds  the one with the newest request first */
-function chooseRows(kinds: readonly Kind[]): Kind[] {
-  const groups = Object.groupBy(kinds, ([, [last]]) => {
+/** @param requestGroups  ordered by their newest request, newest first */
+function chooseRows(requestGroups: readonly RequestGroup[]): RequestGroup[] {
+  const groups = Object.groupBy(requestGroups, ([, [last]]) => {
     if ((last?.status ?? 0) >= 500) return 'failed'
     return last?.route ? 'refused' : 'unrouted'
   })
   const { failed = [], refused = [], unrouted = [] } = groups
   const rows = [
-    ...failed.slice(0, kindsMax.failed),
-    ...refused.slice(0, kindsMax.refused),
-    ...unrouted.sort(([, one], [, other]) => other.length - one.length).slice(0, kindsMax.unrouted),
+    ...failed.slice(0, maxGroups.failed),
+    ...refused.slice(0, maxGroups.refused),
+    ...unrouted.sort(([, one], [, other]) => other.length - one.length).slice(0, maxGroups.unrouted),
   ]
   // An order by time would change with each request.
   return rows.sort(
@@ -131,13 +134,13 @@ function chooseRows(kinds: readonly Kind[]): Kind[] {
 
 /** The nodes keep only some requests, but count all. They have no counters for a service. */
 function Totals({ filter }: { readonly filter: Query }) {
-  const { data } = useLoad(() => read<Traffic>('/cluster/traffic', filter), [], live)
+  const { data } = useLoad(() => read<Traffic>('/cluster/traffic', filter), [], keepPolling)
   if (!data) return null
   const sum = (of: 'errors' | 'client_errors') => data.minutes.reduce((sum, minute) => sum + minute[of], 0)
-  return `In the last hour, ${counted(sum('errors'), 'request')} returned 5xx and ${whole(sum('client_errors'))} returned 4xx. `
+  return `In the last hour, ${counted(sum('errors'), 'request')} returned 5xx and ${formatInteger(sum('client_errors'))} returned 4xx. `
 }
 
-function urlOf({ host, path }: Refusal): string {
+function urlOf({ host, path }: RejectedRequest): string {
   return host + path
 }
 
@@ -151,9 +154,9 @@ const heads = {
 }
 
 /** @param alike  newest first */
-function RefusalRows({ alike }: { readonly alike: readonly Refusal[] }) {
+function RequestGroupRows({ alike }: { readonly alike: readonly RejectedRequest[] }) {
   const [isOpen, setOpen] = useState(false)
-  const last = alike[0] as Refusal
+  const last = alike[0] as RejectedRequest
   const { route, status } = last
   const nodes = new Set(alike.map(({ node }) => node))
   const otherUrls = new Set(alike.map(urlOf)).size - 1
@@ -182,7 +185,7 @@ function RefusalRows({ alike }: { readonly alike: readonly Refusal[] }) {
         <td class="wide old soft">{nodes.size > 1 ? counted(nodes.size, 'node') : nodeName(last.node)}</td>
         <td class="n">
           <button type="button" class="plain" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-            {isOpen ? 'Hide' : 'Show'} {whole(alike.length)}
+            {isOpen ? 'Hide' : 'Show'} {formatInteger(alike.length)}
           </button>
         </td>
       </tr>
@@ -197,7 +200,7 @@ function RefusalRows({ alike }: { readonly alike: readonly Refusal[] }) {
   )
 }
 
-/** Requests to APIs have no id. */
-function lineOf(one: Refusal, i: number): RequestLine {
+/** Requests to Kong 0.8 APIs have no id. */
+function lineOf(one: RejectedRequest, i: number): RequestLine {
   return { key: one.id ?? i, at: one.at, request: loggedRequestOf(one, one.node), link: explainLink(one) }
 }

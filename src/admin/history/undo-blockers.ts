@@ -1,4 +1,4 @@
-// Names the change that has left a row in the way of an undo, and its author.
+// Builds the errors for rows that block an undo, each with the change that caused it and its author.
 import type { Row } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
@@ -6,12 +6,14 @@ import { tableOf } from '../../model/stored.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
 import { errorOf } from '../declarative/configuration.ts'
 import { labelOf } from '../declarative/entry.ts'
-import type { ChangeLog, WholeChange } from './change-log.ts'
+import type { ChangeLog, ChangeWithEvents } from './change-log.ts'
 import { findNewest } from './change-search.ts'
-import type { Obstacle } from './inverse.ts'
+import type { UndoBlocker } from './inverse.ts'
 
-/** Each named row costs two queries, and a longer list would not be read. */
-const namedMax = 20
+/**
+ * The most rows that are listed individually. Each costs two queries, and nobody would read a longer list.
+ */
+const maxListed = 20
 
 const code = 'rows-changed'
 
@@ -20,32 +22,31 @@ const verbs: Readonly<Record<string, string>> = { create: 'created', update: 'ch
 interface Undone {
   /** The last position of the changes that are to be undone. */
   readonly until: Position
-  /** The changes between them that stay. */
-  readonly skipped: readonly WholeChange[]
+  /** The changes within the range that are not being undone. */
+  readonly skipped: readonly ChangeWithEvents[]
 }
 
-export async function describeObstacles(
+export async function describeBlockers(
   changeLog: ChangeLog,
-  obstacles: readonly Obstacle[],
+  blockers: readonly UndoBlocker[],
   undone: Undone,
 ): Promise<ReportedError[]> {
   const errors: ReportedError[] = []
-  for (const obstacle of obstacles.slice(0, namedMax))
-    errors.push(await describe(changeLog, obstacle, undone))
-  if (obstacles.length <= namedMax) return errors
+  for (const blocker of blockers.slice(0, maxListed)) errors.push(await describe(changeLog, blocker, undone))
+  if (blockers.length <= maxListed) return errors
   return [
     ...errors,
-    errorOf({ code, message: `${obstacles.length - namedMax} more entities block the undo` }),
+    errorOf({ code, message: `${blockers.length - maxListed} more entities block the undo` }),
   ]
 }
 
-async function describe(changeLog: ChangeLog, obstacle: Obstacle, undone: Undone): Promise<ReportedError> {
-  const { entity, id, reason } = obstacle
+async function describe(changeLog: ChangeLog, blocker: UndoBlocker, undone: Undone): Promise<ReportedError> {
+  const { entity, id, reason } = blocker
   const newest = await findNewest(changeLog, tableOf(entity).name, 'id', id)
   const event = newest && newest.position > undone.until ? newest : lastSkipped(undone, id)
   const change = event && (await changeLog.changeAt(event.position))
   const fields = (newest?.old ?? newest?.new ?? { id }) as Row
-  const label = obstacle.label ?? labelOf({ entity, fields, references: new Map() })
+  const label = blocker.label ?? labelOf({ entity, fields, references: new Map() })
   if (!event || !change) {
     const message = `${label} was changed outside the log, for example by a migration or a restore`
     return errorOf({ code, message: reason ? `${label} blocks the undo: ${reason}` : message, entity: label })

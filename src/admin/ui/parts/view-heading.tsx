@@ -1,21 +1,22 @@
-// The sentence with which each view opens, and what stands in its place while it loads or fails.
+// The headline that opens each view, the placeholders shown while a view loads or after it fails, and small
+// shared layout parts.
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { RequestFailed } from '../state/admin-client.ts'
-import { cutOffSince, isDatastoreAway } from '../state/cluster.ts'
-import { secondOf } from '../words/numbers.ts'
+import { isDatastoreUnreachable, nodeUnreachableSince } from '../state/cluster.ts'
+import { formatTimeWithSeconds } from '../words/numbers.ts'
 
-interface ReadingProps {
-  readonly sentence: ComponentChildren
-  /** Of the tab. Default: the sentence. */
+interface ViewHeadingProps {
+  readonly headline: ComponentChildren
+  /** The browser tab's title. Default: the headline. */
   readonly title?: string
   readonly children?: ComponentChildren
 }
 
-/** Longer sentences, as with names of 200 characters, get smaller type. */
+/** Longer headlines, e.g. with a name of 200 characters, get a smaller font. */
 const largeCharactersMax = 110
 
-export function Reading({ sentence, title, children }: ReadingProps) {
+export function ViewHeading({ headline, title, children }: ViewHeadingProps) {
   const heading = useRef<HTMLHeadingElement>(null)
   useLayoutEffect(() => {
     const text = heading.current?.textContent ?? ''
@@ -25,14 +26,14 @@ export function Reading({ sentence, title, children }: ReadingProps) {
   return (
     <div class="reading">
       <div role="status">
-        <h1 ref={heading}>{sentence}</h1>
+        <h1 ref={heading}>{headline}</h1>
       </div>
       {children && <p>{children}</p>}
     </div>
   )
 }
 
-/** In the place of a whole view. */
+/** Shown instead of an entire view while it loads, or if loading has failed. */
 export function Pending({
   error,
   what,
@@ -40,18 +41,18 @@ export function Pending({
   readonly error: RequestFailed | undefined
   readonly what: string
 }) {
-  if (!error) return <Bones what={what} />
+  if (!error) return <LoadingSkeleton what={what} />
   if (error.status === 404)
-    return <Reading sentence={`${what} does not exist`}>It may have been deleted.</Reading>
+    return <ViewHeading headline={`${what} does not exist`}>It may have been deleted.</ViewHeading>
   return (
-    <Reading sentence={<span class="fail">{what} could not be loaded</span>}>
-      {error.message}.{error.isPassing && ' Retrying every 2 seconds.'}
-    </Reading>
+    <ViewHeading headline={<span class="fail">{what} could not be loaded</span>}>
+      {error.message}.{error.isTransient && ' Retrying every 2 seconds.'}
+    </ViewHeading>
   )
 }
 
-/** Appears after 300 ms, so that quick answers cause no flicker. */
-export function Bones({ what }: { readonly what: string }) {
+/** A loading skeleton. It appears after 300 ms, so that quick responses cause no flicker. */
+export function LoadingSkeleton({ what }: { readonly what: string }) {
   return (
     <div class="bones" role="img" aria-label={`${what} is loading`}>
       <i />
@@ -61,13 +62,17 @@ export function Bones({ what }: { readonly what: string }) {
   )
 }
 
-/** Beside old data. The notices below the bar already name the two usual causes. */
+/**
+ * An error shown next to stale data. Hidden if the node or Postgres is unreachable, since the notices below
+ * the top bar already report that.
+ */
 export function Failure({ error }: { readonly error: RequestFailed | undefined }) {
-  if (!error || (error.isPassing && (isDatastoreAway.value || cutOffSince.value))) return null
+  if (!error || (error.isTransient && (isDatastoreUnreachable.value || nodeUnreachableSince.value)))
+    return null
   return (
     <p class="note fail" role="alert">
       <b>× {error.message}.</b>
-      {error.isPassing && ' Retrying every 2 seconds.'}
+      {error.isTransient && ' Retrying every 2 seconds.'}
     </p>
   )
 }
@@ -75,7 +80,7 @@ export function Failure({ error }: { readonly error: RequestFailed | undefined }
 interface SectionProps {
   readonly title: string
   readonly note?: ComponentChildren
-  /** At the right end of the head. */
+  /** Content for the right end of the section header. */
   readonly end?: ComponentChildren
   readonly children?: ComponentChildren
 }
@@ -95,12 +100,12 @@ export function Section({ title, note, end, children }: SectionProps) {
 
 export function Time({
   at,
-  format = secondOf,
+  format = formatTimeWithSeconds,
 }: {
   readonly at: number
   readonly format?: (at: number) => string
 }) {
-  // A node can report a time that no date has, and `toISOString` would throw.
+  // A node can report a timestamp that is not a valid date, and `toISOString` would throw.
   const utc: string | null = new Date(at).toJSON()
   if (utc === null) return null
   return (

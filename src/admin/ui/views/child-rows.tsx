@@ -4,13 +4,13 @@ import type { Row } from '../../../base/json.ts'
 import { consumerGroups, consumers, type Kind, keySets, keys, members, pathOf } from '../kinds.ts'
 import { ForWriters } from '../parts/for-writers.tsx'
 import { OwnedRow } from '../parts/owned-row.tsx'
-import { Failure, Section } from '../parts/reading.tsx'
+import { Failure, Section } from '../parts/view-heading.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
 import { href } from '../state/page-location.ts'
-import { counted, whole } from '../words/numbers.ts'
+import { counted, formatInteger } from '../words/numbers.ts'
 
 /** A longer page would push the sections below it out of reach. */
 const size = 20
@@ -18,7 +18,7 @@ const size = 20
 export function GroupMembers({ group }: { readonly group: Row }) {
   const list = `${pathOf(consumerGroups, group)}/${members.path}`
   return (
-    <Parts
+    <ChildRows
       title="Members"
       kind={members}
       list={list}
@@ -31,7 +31,7 @@ export function GroupMembers({ group }: { readonly group: Row }) {
 
 export function KeysOfSet({ set }: { readonly set: Row }) {
   return (
-    <Parts
+    <ChildRows
       title="Keys"
       kind={keys}
       list={`${pathOf(keySets, set)}/${keys.path}`}
@@ -42,22 +42,23 @@ export function KeysOfSet({ set }: { readonly set: Row }) {
   )
 }
 
-interface PartsProps extends Pick<Kind, 'noun' | 'nameOf'> {
+interface ChildRowsProps extends Pick<Kind, 'noun' | 'nameOf'> {
   readonly title: string
   readonly kind: Kind
-  /** The path of the parts in the Admin API. */
+  /** The path of the child rows in the Admin API. */
   readonly list: string
   readonly addition: { readonly text: string; readonly link: string }
 }
 
-function Parts({ title, kind, list, noun, nameOf, addition }: PartsProps) {
+function ChildRows({ title, kind, list, noun, nameOf, addition }: ChildRowsProps) {
   const [offset, setOffset] = useState(0)
   const { data: page, error } = useLoad(
     () => read<RowList>(list, { sort: '-created_at', offset, size }),
     [offset, revision.value],
   )
   const total = page?.total ?? 0
-  const range = total > size ? `${whole(offset + 1)} to ${whole(Math.min(total, offset + size))} of ` : ''
+  const range =
+    total > size ? `${formatInteger(offset + 1)} to ${formatInteger(Math.min(total, offset + size))} of ` : ''
   return (
     <Section title={title} note={page && range + counted(total, noun)}>
       <Failure error={error} />

@@ -1,4 +1,4 @@
-// Turns what the model and the database refuse into errors with Kong 3.9's bodies.
+// Converts validation errors and database constraint violations into errors with Kong 3.9's response bodies.
 
 import type { Row } from '../../base/json.ts'
 import { nearest } from '../../base/text.ts'
@@ -20,72 +20,75 @@ import type { Entity } from '../../model/schema.ts'
 import { findPlaceholderSecrets } from '../../model/secrets/placeholder-secrets.ts'
 import { AdminError } from '../server/errors.ts'
 
-export function refuse({ status, body }: ErrorResponse): never {
+export function rejectWith({ status, body }: ErrorResponse): never {
   throw new AdminError(status, body)
 }
 
-export const nothingFound: ErrorResponse = { status: 404, body: { message: 'Not found' } }
+export const notFoundResponse: ErrorResponse = { status: 404, body: { message: 'Not found' } }
 
-/** Kong names the allowed methods in answers to OPTIONS alone. */
-export const otherMethod: ErrorResponse = { status: 405, body: { message: 'Method not allowed' } }
+/** Has no Allow header: Kong lists the allowed methods only in responses to OPTIONS. */
+export const methodNotAllowedResponse: ErrorResponse = {
+  status: 405,
+  body: { message: 'Method not allowed' },
+}
 
 /**
- * Code 6.
+ * Kong's "not found" error, with code 6.
  * @param key  an id or the value of `field`
  */
-export function missing(field: string, key: string): ErrorResponse {
+export function notFoundByKey(field: string, key: string): ErrorResponse {
   return notFound({ [field]: key })
 }
 
 type Valid = Extract<Prepared, { kind: 'valid' }>
 
-/** @throws {AdminError} if the model refused the input, or if a secret in it is a placeholder */
+/** @throws {AdminError} if the model rejected the input, or if a secret in it is a placeholder */
 export function requireValid(prepared: Prepared, entity: Entity): Valid {
   if (prepared.kind === 'valid') return checkPlaceholders(prepared, entity)
-  if (prepared.kind === 'unresolved') return refuse(unresolvedReference(prepared.faults))
-  // Names of a certificate are looked up before the certificate is checked.
+  if (prepared.kind === 'unresolved') return rejectWith(unresolvedReference(prepared.faults))
+  // As in Kong, an invalid SNI is reported before any other error of a certificate.
   const snis = entity.name === 'certificates' ? prepared.faults.at('snis') : undefined
-  const first = Array.isArray(snis) ? snis.find((fault) => fault !== null) : undefined
-  return refuse(
+  const first = Array.isArray(snis) ? snis.find((error) => error !== null) : undefined
+  return rejectWith(
     first instanceof Fault ? invalidUniqueField('name', first) : withPluginHint(prepared.faults, entity),
   )
 }
 
 /**
- * Kong's message for an unknown plugin names a setting that Troop lacks. Tools compare it, so the advice
- * stands beside it.
+ * Kong's message for an unknown plugin mentions a setting that Troop lacks. Tools match on that message, so
+ * it is kept and the advice goes into a separate `hint`.
  */
-function withPluginHint(faults: RecordFaults, { variants }: Entity): ErrorResponse {
-  const response = schemaViolation(faults)
-  const fault = faults.at('name')
-  if (!(fault instanceof Fault && fault.rule === 'plugin-name')) return response
-  const given = String(fault.values[0])
+function withPluginHint(errors: RecordFaults, { variants }: Entity): ErrorResponse {
+  const response = schemaViolation(errors)
+  const error = errors.at('name')
+  if (!(error instanceof Fault && error.rule === 'plugin-name')) return response
+  const given = String(error.values[0])
   const names = variants?.names ?? []
-  const meant = given.length > 64 ? undefined : nearest(given, names)
-  const hint = `${meant ? `Did you mean ${meant}? ` : ''}To load your own plugins, use the custom_plugins or plugin_servers setting.`
+  const suggestion = given.length > 64 ? undefined : nearest(given, names)
+  const hint = `${suggestion ? `Did you mean ${suggestion}? ` : ''}To load your own plugins, use the custom_plugins or plugin_servers setting.`
   return { ...response, body: { ...response.body, hint } }
 }
 
 /**
- * A file can mark a real secret that looks like a placeholder. A request cannot, so doubt only gets a warning
- * here.
+ * Rejects secrets that are certainly placeholders. A file can tag a real secret that looks like one, but a
+ * request cannot, so uncertain cases only get a warning.
  */
 function checkPlaceholders(valid: Valid, entity: Entity): Valid {
-  const faults = new RecordFaults()
+  const errors = new RecordFaults()
   const warnings = [...valid.warnings]
   for (const { path, isCertain } of findPlaceholderSecrets(entity, valid.row)) {
-    if (isCertain) faults.set(path.join('.'), new Fault('secret-placeholder'))
+    if (isCertain) errors.set(path.join('.'), new Fault('secret-placeholder'))
     else
       warnings.push({
         path,
         message: 'this looks like a placeholder, but it is used literally as the secret',
       })
   }
-  return faults.isEmpty ? { ...valid, warnings } : refuse(schemaViolation(faults))
+  return errors.isEmpty ? { ...valid, warnings } : rejectWith(schemaViolation(errors))
 }
 
 /** Translates a violated constraint; returns undefined for any other error. */
-export function violation(error: unknown, entity: Entity): ErrorResponse | undefined {
+export function constraintViolationResponse(error: unknown, entity: Entity): ErrorResponse | undefined {
   if (error instanceof AlreadyExists) {
     const { id, ...values } = error.values
     return id === undefined

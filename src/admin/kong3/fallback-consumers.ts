@@ -1,5 +1,5 @@
-// Finds the consumers as whom plugins let other callers pass, such as `anonymous`. Their names and groups
-// decide what strangers may do, so the role consumer-admin must not write them.
+// Protects the consumers that plugins assign to unauthenticated callers, such as `anonymous`. Their names and
+// groups determine what such callers may do, so the consumer-admin role must not write them.
 import type { Row } from '../../base/json.ts'
 import type { RowReader } from '../../datastore/rows/store.ts'
 import { gatewayTables } from '../../model/stored.ts'
@@ -9,7 +9,7 @@ import { forbidden } from '../server/errors.ts'
 /** The fields of a plugin's configuration that have the id or the username of such a consumer. */
 const fields = ['anonymous', 'default_consumer']
 
-const pluginsAtOnce = 1000
+const pluginBatchSize = 1000
 
 interface Mention {
   readonly plugin: string
@@ -17,8 +17,8 @@ interface Mention {
   readonly consumer: string
 }
 
-/** Serves one transaction, and reads the plugins once. */
-export class StandIns {
+/** One instance serves one transaction, and reads the plugins only once. */
+export class FallbackConsumers {
   readonly #rows: RowReader
   #mentions: readonly Mention[] | undefined
 
@@ -28,9 +28,9 @@ export class StandIns {
 
   /**
    * @param row  a consumer or one of its rows, before or after a write
-   * @throws {AdminError} 403 if a plugin names that consumer, even a disabled one
+   * @throws {AdminError} 403 if a plugin, even a disabled one, refers to that consumer
    */
-  async refuse(table: Table, row: Row): Promise<void> {
+  async assertWritable(table: Table, row: Row): Promise<void> {
     this.#mentions ??= await this.#readMentions()
     if (this.#mentions.length === 0) return
     const { consumers } = gatewayTables
@@ -47,12 +47,12 @@ export class StandIns {
   }
 
   async #readMentions(): Promise<Mention[]> {
-    const page = { withMember: { config: fields }, size: pluginsAtOnce }
+    const page = { withMember: { config: fields }, size: pluginBatchSize }
     const mentions: Mention[] = []
     for (let after: string | null | undefined = null; after !== undefined; ) {
       const plugins = await this.#rows.listById(gatewayTables.plugins, { ...page, after })
       mentions.push(...plugins.flatMap(mentionsIn))
-      after = plugins[pluginsAtOnce - 1]?.id as string | undefined
+      after = plugins[pluginBatchSize - 1]?.id as string | undefined
     }
     return mentions
   }

@@ -12,17 +12,23 @@ import { chooseShape, type GatewayModel } from '../../../model/model.ts'
 import { isPlaceholder } from '../../../model/row.ts'
 import type { Entity, Field, Fields } from '../../../model/schema.ts'
 import { configuredKinds } from '../../../model/stored.ts'
-import { describeOutside, type Entry, foreignFields, labelOf, type Outside } from '../entry.ts'
+import {
+  describeExternalReference,
+  type Entry,
+  type ExternalReference,
+  foreignFields,
+  labelOf,
+} from '../entry.ts'
 import { NotInFile } from '../errors.ts'
-import { type Member, membersOf, placeOf, textOf } from '../yaml/source-locations.ts'
+import { locationOf, type Member, membersOf, textOf } from '../yaml/source-locations.ts'
 import type { Header } from './header.ts'
 import type { Report } from './report.ts'
-import { keepTexts } from './texts.ts'
+import { coerceScalars } from './scalar-types.ts'
 
 /** Validation gets this id for every reference, because the referenced entry may have no id yet. */
-const someId = '00000000-0000-4000-8000-000000000000'
+const placeholderId = '00000000-0000-4000-8000-000000000000'
 
-export class Completion {
+export class EntryValidator {
   readonly #model: GatewayModel
   readonly #report: Report
   /** The entries by id and by name, for resolving references. `nameOf` builds the keys. */
@@ -32,7 +38,7 @@ export class Completion {
    * once.
    */
   readonly #plugins = new Map<string, JsonObject>()
-  readonly #refused = new Set<Entry>()
+  readonly #rejected = new Set<Entry>()
 
   constructor(model: GatewayModel, report: Report, entries: readonly Entry[]) {
     this.#model = model
@@ -41,7 +47,7 @@ export class Completion {
       const { entity, source } = entry
       for (const field of ['id', entity.key ?? 'id']) {
         const value = textOf(membersOf(source).get(field))
-        if (value !== undefined) this.#known.set(nameOf({ kind: entity.name, by: field, value }), entry)
+        if (value !== undefined) this.#known.set(lookupKeyOf({ kind: entity.name, by: field, value }), entry)
       }
     }
   }
@@ -50,12 +56,12 @@ export class Completion {
     const { entity, source } = entry
     const { version, tags } = entry.header
     const resolved = this.#resolve(entry)
-    const fields = version === '3.0' ? resolved : withPresentPaths(resolved)
+    const fields = version === '3.0' ? resolved : withKong3Paths(resolved)
     const shape = chooseShape(entity, fields, undefined)
     if (shape instanceof RecordFaults)
-      return this.#refuse(entry, withUnknown(shape, entity, fields), entity.fields)
-    const texts = keepTexts(shape.fields, fields, source)
-    const reduced = withoutEditionDefaults(entity, shape, texts)
+      return this.#reject(entry, withUnknownFieldErrors(shape, entity, fields), entity.fields)
+    const withStrings = coerceScalars(shape.fields, fields, source)
+    const reduced = withoutEditionDefaults(entity, shape, withStrings)
     if (reduced.warnings.length > 0) this.#report.addWarnings(reduced.warnings, source, labelOf(entry))
     const given = adapters[entity.name]?.(reduced.input, shape.fields) ?? reduced.input
     const { ttl } = given
@@ -69,11 +75,11 @@ export class Completion {
       return
     }
     const prepared = await this.#model.prepare(entity, { input })
-    const faults =
+    const errors =
       prepared.kind === 'valid'
         ? (checkTtl(ttl, entity) ?? checkHash(entry.header, entity, prepared.row))
         : prepared.faults
-    if (prepared.kind !== 'valid' || faults) return this.#refuse(entry, faults as RecordFaults, shape.fields)
+    if (prepared.kind !== 'valid' || errors) return this.#reject(entry, errors as RecordFaults, shape.fields)
     const row = withoutGenerated(shape.fields, prepared.row, input)
     entry.fields = entity.expires && ttl ? { ...row, ttl } : row
     if (prepared.warnings.length > 0) this.#report.addWarnings(prepared.warnings, source, labelOf(entry))
@@ -81,12 +87,18 @@ export class Completion {
   }
 
   isValid(entry: Entry): boolean {
-    return !this.#refused.has(entry)
+    return !this.#rejected.has(entry)
   }
 
-  #refuse(entry: Entry, faults: RecordFaults, fields: Fields): void {
-    this.#refused.add(entry)
-    this.#report.addFaults(faults, fields, entry.source, labelOf(entry), this.#listsIn(entry.entity))
+  #reject(entry: Entry, errors: RecordFaults, fields: Fields): void {
+    this.#rejected.add(entry)
+    this.#report.addValidationErrors(
+      errors,
+      fields,
+      entry.source,
+      labelOf(entry),
+      this.#listsIn(entry.entity),
+    )
   }
 
   /** Returns the kinds that can be nested in an entity, so that a hint can correct a misspelt list name. */
@@ -97,8 +109,8 @@ export class Completion {
   }
 
   /**
-   * Records the target of each reference in `entry.references`, and returns the fields with `someId` in its
-   * place.
+   * Records the target of each reference in `entry.references`, and returns the fields with `placeholderId`
+   * in its place.
    */
   #resolve(entry: Entry): JsonObject {
     const { entity, fields, references, source } = entry
@@ -109,32 +121,32 @@ export class Completion {
       if (!found) continue
       if (!('entity' in found)) this.#warn(entry, name, found, member as Member)
       references.set(name, found)
-      resolved[name] = { id: someId }
+      resolved[name] = { id: placeholderId }
     }
     return resolved
   }
 
   /** Finds the target of a reference. A file gives its id or name, either as a string or inside a map. */
-  #find(kind: string, member: Member): Entry | Outside | undefined {
+  #find(kind: string, member: Member): Entry | ExternalReference | undefined {
     const key = this.#model.entities.get(kind)?.key ?? 'id'
     const inner = membersOf(member)
     const value = textOf(inner.get('id') ?? inner.get(key) ?? member)
     if (value === undefined) return undefined
     const id = { kind, by: 'id', value }
     const named = { kind, by: key, value }
-    const found = this.#known.get(nameOf(id)) ?? this.#known.get(nameOf(named))
+    const found = this.#known.get(lookupKeyOf(id)) ?? this.#known.get(lookupKeyOf(named))
     return found ?? (isUuid(value) ? id : named)
   }
 
-  #warn(entry: Entry, field: string, outside: Outside, member: Member): void {
-    const place = { ...placeOf(member), entity: labelOf(entry), field }
+  #warn(entry: Entry, field: string, outside: ExternalReference, member: Member): void {
+    const place = { ...locationOf(member), entity: labelOf(entry), field }
     // The hint compares the name with every known name, which would take too long in large files.
     const known = this.#known.size > 1000 ? [] : [...this.#known.values()]
     const names = known.filter(({ entity }) => entity.name === outside.kind).map(nameIn)
     const name = outside.by === 'id' ? undefined : nearest(outside.value, names)
     const hint = name && `did you mean ${name}?`
-    this.#report.addFault(
-      new NotInFile(`there is no ${describeOutside(outside)} in these files`, place, hint),
+    this.#report.addIssue(
+      new NotInFile(`there is no ${describeExternalReference(outside)} in these files`, place, hint),
     )
   }
 }
@@ -143,15 +155,15 @@ function nameIn({ entity, source }: Entry): string {
   return String((source.value as JsonObject)[entity.key ?? 'id'])
 }
 
-function nameOf({ kind, by, value }: Outside): string {
+function lookupKeyOf({ kind, by, value }: ExternalReference): string {
   return `${kind} ${by} ${value}`
 }
 
-/** Adds a fault for each unknown field, because a misspelt field name can be why no shape was found. */
-function withUnknown(faults: RecordFaults, { fields }: Entity, given: JsonObject): RecordFaults {
+/** Adds an error for each unknown field, because a misspelt field name can be why no shape was found. */
+function withUnknownFieldErrors(errors: RecordFaults, { fields }: Entity, given: JsonObject): RecordFaults {
   for (const name of Object.keys(given))
-    if (!Object.hasOwn(fields, name)) faults.fields.set(name, new Fault('unknown-field'))
-  return faults
+    if (!Object.hasOwn(fields, name)) errors.fields.set(name, new Fault('unknown-field'))
+  return errors
 }
 
 function withTags(fields: JsonObject, tags: readonly string[]): JsonObject {
@@ -202,8 +214,8 @@ const adapters: Readonly<Record<string, (given: JsonObject, fields: Fields) => J
     const known = fields.config?.fields ?? {}
     if (!isObject(config)) return config === undefined ? given : { ...given, config }
     const nameOf = (name: string) => {
-      const present = formerNames[name]
-      return present !== undefined && present in known && !(name in known) ? present : name
+      const currentName = legacyFieldNames[name]
+      return currentName !== undefined && currentName in known && !(name in known) ? currentName : name
     }
     const entries = Object.entries(config).map(([name, value]) => [nameOf(name), value] as const)
     return { ...given, config: Object.fromEntries(entries) }
@@ -211,7 +223,7 @@ const adapters: Readonly<Record<string, (given: JsonObject, fields: Fields) => J
 }
 
 /** Maps the names that plugin configurations used before Kong 3 to the current names. */
-const formerNames: Readonly<Record<string, string>> = {
+const legacyFieldNames: Readonly<Record<string, string>> = {
   whitelist: 'allow',
   blacklist: 'deny',
   functions: 'access',
@@ -221,7 +233,7 @@ const formerNames: Readonly<Record<string, string>> = {
  * Converts paths to format 3.0. Older formats had no `~` prefix: any special character made a path a regular
  * expression.
  */
-function withPresentPaths(fields: JsonObject): JsonObject {
+function withKong3Paths(fields: JsonObject): JsonObject {
   const { paths } = fields
   if (!Array.isArray(paths)) return fields
   const convert = (path: Json) => {

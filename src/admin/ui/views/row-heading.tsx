@@ -1,16 +1,16 @@
-// The sentence about one row: its name, what it belongs to, and how its requests fare.
+// The heading of an entity's view: its name, what it belongs to, and its recent traffic and errors.
 import type { ComponentChildren } from 'preact'
 import type { Row } from '../../../base/json.ts'
 import type { RecentTraffic, RouteTraffic, RouteTrafficList } from '../../../reports/cluster-activity.ts'
 import { hasManyErrors } from '../../../reports/traffic-terms.ts'
 import { idOf, type Kind, pathOf, plugins, referencedKinds, services, upstreams } from '../kinds.ts'
-import { Reading } from '../parts/reading.tsx'
+import { ViewHeading } from '../parts/view-heading.tsx'
 import { read } from '../state/admin-client.ts'
 import { nameOf } from '../state/names.ts'
 import { href } from '../state/page-location.ts'
 import type { RelatedRows } from '../state/related-rows.ts'
 import { filterTerm } from '../words/filter.ts'
-import { amount, capitalized, percent, withArticle } from '../words/numbers.ts'
+import { capitalized, formatAmount, percent, withArticle } from '../words/numbers.ts'
 
 type Sums = Pick<RecentTraffic, 'requests' | 'errors' | 'requests_per_s'>
 
@@ -36,12 +36,12 @@ interface RowProps {
   readonly related: RelatedRows
 }
 
-interface RowReadingProps extends RowProps {
+interface RowHeadingProps extends RowProps {
   readonly traffic: RowTraffic | null | undefined
   readonly children: ComponentChildren
 }
 
-export function RowReading({ kind, row, related, traffic, children }: RowReadingProps) {
+export function RowHeading({ kind, row, related, traffic, children }: RowHeadingProps) {
   const name = kind.nameOf(row)
   const failing = traffic && hasManyErrors(traffic) && (
     <>
@@ -52,19 +52,19 @@ export function RowReading({ kind, row, related, traffic, children }: RowReading
     </>
   )
   return (
-    <Reading title={name} sentence={failing || name}>
+    <ViewHeading title={name} headline={failing || name}>
       <Relations kind={kind} row={row} related={related} />
       {traffic && (
         <>
-          It is receiving <b>{amount(traffic.requests_per_s)} requests per second</b>.{' '}
+          It is receiving <b>{formatAmount(traffic.requests_per_s)} requests per second</b>.{' '}
         </>
       )}
       {children}
-    </Reading>
+    </ViewHeading>
   )
 }
 
-/** Says what the row is, with links to the rows that it belongs to. */
+/** Describes the row, with links to the rows that it belongs to. */
 function Relations({ kind, row, related: { upstream } }: RowProps) {
   const links = Object.entries(referencedKinds).flatMap(([field, other]) =>
     other !== kind && row[field] ? [{ other, id: idOf(row[field]), name: nameOf(other, row[field]) }] : [],
