@@ -21,7 +21,7 @@ export function parsePluginKey(key: string): PluginKey | undefined {
 }
 
 /** Returns the plugin of the API itself, else the one for all APIs. */
-export function viewOfPlugins(rows: readonly Row[], { name, api }: PluginKey): Json {
+export function kongCacheValue(rows: readonly Row[], { name, api }: PluginKey): Json {
   const named = rows.filter((row) => row.name === name)
   const at = (api: string | null) => named.find((row) => (row.api_id ?? null) === api)
   return at(api) ?? at(null) ?? noPlugin

@@ -32,7 +32,7 @@ import { coreEntities } from '../entities/entities.ts'
 import { type ApiCache, withApiTable } from './api-table.ts'
 import { type CrudOptions, createCrud } from './crud.ts'
 import { entitySchemas } from './entity-schemas.ts'
-import { nameOtherApi } from './other-api.ts'
+import { pointToOtherApi } from './other-api.ts'
 import { PluginShapes } from './plugin-shapes.ts'
 import { apiRoutes } from './routes/apis.ts'
 import { consumerRoutes } from './routes/consumers.ts'
@@ -50,7 +50,7 @@ export interface Kong08AdminOptions
   readonly plugins: readonly Plugin[]
   readonly cache: ApiCache
   readonly cluster: ClusterView
-  /** Those of the other model, whose events are in the same log. */
+  /** The configuration fields of the model for services and routes, whose events are in the same log. */
   readonly otherConfigurations?: readonly ConfigurationFields[]
   readonly kong08FeatureRoutes: (admin: Kong08RouteContext) => readonly AdminOperation[]
   /** Returns the node's metrics in Prometheus' text format. */
@@ -70,10 +70,10 @@ export function createKong08Admin(options: Kong08AdminOptions): Koa {
     return undefined
   })
   app.use(serveRobots)
-  app.use(nameOtherApi(options.store))
+  app.use(pointToOtherApi(options.store))
   app.use(requireContentType)
   app.use(parseWait)
-  app.use(dispatch(createRouter(options), refuseMethod))
+  app.use(dispatch(createRouter(options), handleOtherMethod))
   return app
 }
 
@@ -82,7 +82,7 @@ export function createRouter(options: Kong08AdminOptions): Router {
 }
 
 /** As in 0.8, HEAD is accepted on every path. */
-const refuseMethod: UnsupportedMethodHandler = (ctx, allowed) => {
+const handleOtherMethod: UnsupportedMethodHandler = (ctx, allowed) => {
   if (ctx.method !== 'HEAD') throw new AdminError(405, 'Method not allowed', { Allow: allowed.join(', ') })
   send(ctx, 200, {})
 }
@@ -105,12 +105,12 @@ function createRoutes(options: Kong08AdminOptions): readonly AdminOperation[] {
     shapes,
     ...(options.otherConfigurations ?? []),
   )
-  const readingStore = (routesOf: (tools: RouteTools) => readonly AdminOperation[]) =>
+  const withReadFallback = (routesOf: (tools: RouteTools) => readonly AdminOperation[]) =>
     withCopyReads(options, (source) => routesOf({ store: source.store, crud: createCrud(source, redaction) }))
   const routes = [
-    ...readingStore((tools) => informationRoutes(tools, options, plugins, entities)),
+    ...withReadFallback((tools) => informationRoutes(tools, options, plugins, entities)),
     ...probeRoutes(options),
-    ...readingStore((tools) => [
+    ...withReadFallback((tools) => [
       ...apiRoutes(tools, shapes),
       ...consumerRoutes(tools, plugins, shapes),
       ...pluginEntities.flatMap((entity) => collectionRoutes(tools, entity)),

@@ -3,15 +3,15 @@
 import type { Json, Row } from '../../base/json.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { api } from '../entities/api.ts'
-import { parsePluginKey, viewOfPlugins } from '../plugin-keys.ts'
+import { kongCacheValue, parsePluginKey } from '../plugin-keys.ts'
 import type { ApiCache } from './api-table.ts'
 
 /** Kong 0.8 caches the table of all APIs under this key, from the first request on. */
 const allApisKey = 'ALL_APIS_BY_DIC'
 
 /**
- * Troop always has its router. Clients of 0.8 wait until the table disappears and returns, so it is hidden
- * from a change of the APIs, a purge or its deletion until the next routed request.
+ * Troop always has its router. But clients of 0.8 wait until the table disappears and returns. So after a
+ * change of the APIs, a purge, or the deletion of its key, it is hidden until the next routed request.
  */
 export class CacheView implements ApiCache {
   readonly #catalog: AgentCatalog
@@ -36,7 +36,7 @@ export class CacheView implements ApiCache {
     const plugin = parsePluginKey(key)
     const cached = plugin?.key ?? key
     const value = this.#catalog.read(cached) ?? (await this.#catalog.readInWorkers(cached))
-    return plugin && value !== undefined ? viewOfPlugins(value as readonly Row[], plugin) : value
+    return plugin && value !== undefined ? kongCacheValue(value as readonly Row[], plugin) : value
   }
 
   apis(): readonly Row[] | undefined {

@@ -1,5 +1,5 @@
 // Request handlers for the collections and items of every entity. The entity's field table validates a row,
-// the route limits the rows in reach, and database constraints check a row against the others.
+// the route limits the accessible rows, and database constraints check a row against the others.
 
 import type { RouterContext } from '@koa/router'
 import { abandonmentOf } from '../../admin/server/abandoned-write.ts'
@@ -38,13 +38,18 @@ import { isUuid, notUuid } from '../../model/tables/uuid.ts'
 import { type Shape, validate, type WriteMode } from '../../model/tables/validate.ts'
 import { api } from '../entities/api.ts'
 import { plugin } from '../entities/plugin.ts'
-import { applySeals, type Seals, sealAttributes, sealsAtOnce } from './attribute-hashing.ts'
+import {
+  type AttributeHashes,
+  applyHashes,
+  concurrentHashesMax,
+  hashAttributes,
+} from './attribute-hashing.ts'
 import { nextUrl, parseListing } from './listing.ts'
 import { warningMember, warnOfOtherApi } from './other-api.ts'
 import { toReply } from './row-reply.ts'
 import { findWarnings } from './warnings.ts'
 
-/** The rows in reach of a route. */
+/** The rows that a route can access. */
 export interface Collection {
   readonly entity: Table
   /** Column values set by the path, e.g. `{ api_id }`. They filter the rows and override the body. */
@@ -65,9 +70,12 @@ export interface CrudOptions extends DeliveryOptions {
 /** Attributes of a request, before validation. */
 interface Draft {
   readonly sent: SentParameters
-  /** As the entity reads them. The fields of a plugin are known only when its name is. */
+  /**
+   * The attributes, nested according to the entity's fields. A plugin's fields are known only once its name
+   * is.
+   */
   readonly input: JsonObject
-  readonly seals: Seals
+  readonly hashes: AttributeHashes
 }
 
 export interface Crud {
@@ -82,7 +90,7 @@ export interface Crud {
 
 export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
   const { store, abilities, random } = options
-  const hasher = new SecretHasher(random, sealsAtOnce)
+  const hasher = new SecretHasher(random, concurrentHashesMax)
 
   const show = (ctx: RouterContext, entity: Table, row: Row): JsonObject => {
     const shown = toReply(entity, row)
@@ -92,15 +100,15 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
   const draft = async (ctx: RouterContext, { entity }: Collection): Promise<Draft> => {
     const sent = await readParameters(ctx)
     const input = nestAttributes(sent, entity.fields)
-    return { sent, input, seals: await sealAttributes(entity, input, hasher) }
+    return { sent, input, hashes: await hashAttributes(entity, input, hasher) }
   }
 
-  const check = (collection: Collection, { sent, input, seals }: Draft, mode: WriteMode): Row => {
+  const check = (collection: Collection, { sent, input, hashes }: Draft, mode: WriteMode): Row => {
     sent.recheckMemory?.()
     const current = 'current' in mode ? mode.current : undefined
     const shape = collection.shapeOf?.({ ...current, ...input }) ?? collection.entity
     const row = validate(shape, { ...nestAttributes(sent, shape.fields), ...collection.scope }, mode, random)
-    return applySeals(row, seals, current)
+    return applyHashes(row, hashes, current)
   }
 
   /** @param keys  the values by which the request addresses its row */
@@ -111,14 +119,17 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     work: (rows: StoreTransaction) => Promise<unknown>,
   ) =>
     store.write(actorOf(ctx), work, {
-      ...oneRow(ctx, entity, keys),
+      ...oneRowOptions(ctx, entity, keys),
       ...(await abilities.pluginCheckOptions(entity)),
     })
 
   const insert = (ctx: RouterContext, { entity }: Collection, row: Row) =>
     write(ctx, entity, row, (rows) => rows.insert(entity, row))
 
-  /** Starts over if a writer that does not lock the subject, such as an older node, has inserted the row. */
+  /**
+   * Retries if a writer that does not take the row's advisory lock, such as an older node, has inserted the
+   * row.
+   */
   const replaceOrInsert = (ctx: RouterContext, collection: Collection, given: Draft) => {
     const { entity, scope } = collection
     const newRow = check(collection, given, { mode: 'replace' })
@@ -146,10 +157,10 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     const { operation, row } = first
     await deliver(ctx, written, options)
     // Only Kong 0.8's Admin API has APIs, so a client that writes one has not mistaken the port.
-    const warnOfPort = () =>
+    const warnIfWrongPort = () =>
       entity !== api && options.hasOnlyRoutes?.() ? warnOfOtherApi(ctx, options.logger) : {}
     if (operation === 'delete') {
-      warnOfPort()
+      warnIfWrongPort()
       ctx.status = 204
     } else {
       const { fields } = shapeOf?.(row) ?? entity
@@ -157,7 +168,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
       sendWarnings(ctx, [...unmet.map(describeUnmet), ...findWarnings(fields, row)], options.logger)
       const shown = toReply(entity, row)
       ctx.set('ETag', entityTag(shown))
-      send(ctx, operation === 'create' ? 201 : 200, { ...shown, ...warnOfPort() })
+      send(ctx, operation === 'create' ? 201 : 200, { ...shown, ...warnIfWrongPort() })
     }
   }
 
@@ -212,19 +223,19 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
 
     async remove(ctx, collection, where) {
       const { entity, scope } = collection
-      const agree = (current: Row) => checkIfMatch(ctx, toReply(entity, current))
+      const checkRemovable = (current: Row) => checkIfMatch(ctx, toReply(entity, current))
       const found = { ...where, ...scope }
       const written = await store.write(
         actorOf(ctx),
-        (rows) => rows.remove(entity, found, agree),
-        oneRow(ctx, entity, found),
+        (rows) => rows.remove(entity, found, checkRemovable),
+        oneRowOptions(ctx, entity, found),
       )
       await respond(ctx, collection, written)
     },
   }
 }
 
-function oneRow(ctx: RouterContext, entity: Table, keys: Row): WriteOptions {
+function oneRowOptions(ctx: RouterContext, entity: Table, keys: Row): WriteOptions {
   return { isOneRow: true, subjects: subjectsOf(entity, keys), isAbandoned: abandonmentOf(ctx) }
 }
 
@@ -234,7 +245,7 @@ function isDuplicate(error: unknown, attribute: string): boolean {
 
 /** Finds a row by id or else by the entity's alias, e.g. the name of an API. An alias can be a UUID, too. */
 export async function whereNamed(store: Store, entity: Table, name: string): Promise<Filter> {
-  // Postgres refuses such text with an error; no row can contain it.
+  // Postgres rejects such a string with an error; no row can contain it.
   if (!isStorable(name)) throw notFound()
   const [byId, byAlias] = [{ id: name }, { [entity.alias ?? 'id']: name }]
   if (!isUuid(name)) return byAlias
@@ -251,7 +262,7 @@ export function whereId(id: string, attribute = 'id'): Filter {
 /**
  * Nests the parameters of a write. Whether a repeated form field adds to a list or overrides a value depends
  * on its type.
- * @param fields  tell which attributes are lists
+ * @param fields  determine which attributes are lists
  */
 function nestAttributes({ query, form, json }: SentParameters, fields: TableFields): JsonObject {
   // A client may send a response back as it came.
@@ -262,7 +273,7 @@ function nestAttributes({ query, form, json }: SentParameters, fields: TableFiel
   return attributes
 }
 
-/** Turns `a=1&a=2` into `a=1,2` if `a` is a list. Of other attributes, the last value stays. */
+/** Turns `a=1&a=2` into `a=1,2` if `a` is a list. For other attributes, the last value wins. */
 function joinLists(parameters: readonly Parameter[], fields: TableFields): Parameter[] {
   const values = new Map<string, Json>()
   for (const [name, value] of parameters) {

@@ -60,8 +60,8 @@ function configurationShapes(plugins: readonly Plugin[]): Shape[] {
   const shapes = new PluginShapes(plugins)
   return plugins.map(({ name, perConsumer }) => {
     const { consumer_id, ...fields } = shapes.fieldsOf({ name })
-    const own: TableFields = { ...fields, name: { ...plugin.fields.name, enum: [name] } }
-    return { fields: perConsumer && consumer_id ? { ...own, consumer_id } : own }
+    const pluginFields: TableFields = { ...fields, name: { ...plugin.fields.name, enum: [name] } }
+    return { fields: perConsumer && consumer_id ? { ...pluginFields, consumer_id } : pluginFields }
   })
 }
 

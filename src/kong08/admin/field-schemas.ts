@@ -6,7 +6,7 @@ import type { FieldType, TableField, TableFields } from '../../model/tables/defi
 import { uuidPattern } from '../../model/tables/uuid.ts'
 import type { Shape } from '../../model/tables/validate.ts'
 
-/** `create` needs a whole row, `change` some attributes. */
+/** `create` needs a complete row, `change` some attributes. */
 export type Purpose = 'create' | 'change'
 
 const types: { readonly [Type in FieldType]: JsonSchema } = {
@@ -51,8 +51,8 @@ function responseSchema(field: TableField): JsonSchema {
 }
 
 /**
- * Describes a JSON body. The API also accepts text for numbers and booleans, which the schema leaves out.
- * @param decided  attributes that the path sets, so that a body need not contain them
+ * Describes a JSON body. The API also accepts strings for numbers and booleans, which the schema leaves out.
+ * @param pathAttributes  attributes that the path sets, so that a body need not contain them
  */
 export function bodySchema(
   shape: Shape,
@@ -77,7 +77,10 @@ function inputTable(
   return { ...schema, additionalProperties: false }
 }
 
-/** True without a default. A table is needed if a field in it is, or if its defaults alone are invalid. */
+/**
+ * True for a required field without a default. A table is needed if a field in it is, or if its defaults
+ * alone are invalid.
+ */
 function isNeeded({ required, readOnly, default: value, fields, example }: TableField): boolean {
   if (readOnly) return false
   if (fields) return example !== undefined || Object.values(fields).some(isNeeded)
@@ -97,7 +100,7 @@ function inputSchema(field: TableField, purpose: Purpose): JsonSchema {
   return isNeeded(field) ? notBlank(schema) : orNull(schema)
 }
 
-/** Blank text counts as absent. */
+/** An empty string counts as absent. */
 function notBlank(schema: JsonSchema): JsonSchema {
   return schema.type === 'string' ? { ...schema, minLength: 1 } : schema
 }

@@ -42,7 +42,7 @@ function parseFilter(name: string, field: TableField, value: Json): Filter[strin
   return typed
 }
 
-/** Like 0.8, uses the default for text that is not a number. */
+/** Like 0.8, uses the default for a value that is not a number. */
 function parseSize(size: Json | undefined): number {
   const number = size === undefined ? undefined : coerce('number', size)
   if (typeof number !== 'number') return sizeDefault
@@ -51,7 +51,7 @@ function parseSize(size: Json | undefined): number {
   return Math.min(number, pagesAndSizesMax)
 }
 
-/** An offset is a page number in base64. Like 0.8, returns the first page for other text. */
+/** An offset is a page number in base64. Like 0.8, returns the first page for any other value. */
 function parseOffset(offset: Json | undefined): number {
   if (typeof offset !== 'string' || !/^[A-Za-z0-9+/]+={0,2}$/.test(offset)) return 1
   const text = Buffer.from(offset, 'base64').toString('latin1')

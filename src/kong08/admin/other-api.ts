@@ -1,4 +1,5 @@
-// Points to the Admin API for services and routes, which users and tools of Kong 3 expect at this port.
+// This port serves the Admin API of Kong 0.8. Users and tools of Kong 3 expect the Admin API for services and
+// routes here, so responses point them to it.
 import type { RouterContext } from '@koa/router'
 import type { Middleware } from 'koa'
 import { AdminError } from '../../admin/server/errors.ts'
@@ -14,7 +15,7 @@ export const otherApiHint =
 /** This member of a response has the warning too, since curl and scripts show no headers. */
 export const warningMember = 'troop_warning'
 
-export function nameOtherApi(store: Pick<Store, 'read'>): Middleware {
+export function pointToOtherApi(store: Pick<Store, 'read'>): Middleware {
   const elsewhere = () => new AdminError(404, `Not found: ${otherApiHint}`)
   return async (ctx, next) => {
     if (/^\/(?:services|routes|upstreams)(?:\/|$)/.test(ctx.path)) throw elsewhere()
@@ -22,21 +23,24 @@ export function nameOtherApi(store: Pick<Store, 'read'>): Middleware {
       await next()
     } catch (error) {
       const isMissing = error instanceof AdminError && error.response.status === 404
-      throw isMissing && (await namesOtherConsumer(ctx.path, store).catch(() => false)) ? elsewhere() : error
+      throw isMissing && (await isOtherApiConsumer(ctx.path, store).catch(() => false)) ? elsewhere() : error
     }
   }
 }
 
-/** A script would take a bare 404 for proof that the consumer is gone. */
-async function namesOtherConsumer(path: string, store: Pick<Store, 'read'>): Promise<boolean> {
+/**
+ * Returns true if the path refers to a consumer of the other Admin API. A script would take a bare 404 as
+ * proof that the consumer was deleted.
+ */
+async function isOtherApiConsumer(path: string, store: Pick<Store, 'read'>): Promise<boolean> {
   const [, collection, key] = path.split('/').map(decodeURIComponent)
   if (collection !== 'consumers' || !key) return false
   return (await store.read(gatewayTables.consumers, isUuid(key) ? { id: key } : { username: key })) !== null
 }
 
 /**
- * Both APIs take the same calls for consumers and global plugins, so a write at the wrong port succeeds and
- * guards nothing.
+ * Both APIs accept the same calls for consumers and global plugins, so a write at the wrong port succeeds and
+ * protects nothing.
  * @returns  members to add to the body
  */
 export function warnOfOtherApi(ctx: RouterContext, logger: Logger): JsonObject {

@@ -18,7 +18,8 @@ export class PluginShapes {
   }
 
   /**
-   * Returns the shape for the plugin `name`. For a plugin that this node does not have, it refuses every row.
+   * Returns the shape for the plugin `name`. For a plugin that this node does not have, the shape rejects
+   * every row.
    */
   readonly shapeOf = ({ name }: JsonObject): Shape => {
     const text = typeof name === 'string' ? name.trim() : ''
@@ -39,7 +40,7 @@ export class PluginShapes {
 
 const unknownPluginFields: TableFields = { ...plugin.fields, config: { ...plugin.fields.config, fields: {} } }
 
-const forRoutes = 'this plugin stores data for the consumers of routes, so it only works with routes'
+const routesOnlyMessage = 'this plugin stores data for the consumers of routes, so it only works with routes'
 
 function shapeOfPlugin({
   perConsumer,
@@ -63,7 +64,7 @@ function shapeOfPlugin({
     },
   }
   if (entities.some(isForRoutes) && !entities.some(refersToApis))
-    return { fields, check: () => ({ name: forRoutes }) }
+    return { fields, check: () => ({ name: routesOnlyMessage }) }
   if (perConsumer) return { fields }
   return {
     fields,

@@ -1,4 +1,4 @@
-// Finds the values of a written row that are valid, but will not do what their author means.
+// Finds the values of a written row that are valid, but will not do what their author intends.
 import { isObject, type Row } from '../../base/json.ts'
 import type { TableFields } from '../../model/tables/define.ts'
 

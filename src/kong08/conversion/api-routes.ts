@@ -1,15 +1,16 @@
-// The service and the routes that serve what an API serves, before and after it is deleted.
+// Converts a Kong 0.8 API to a service and routes that serve the same requests, both before and after the API
+// is deleted.
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { parseUpstreamUrl } from '../entities/upstream-url.ts'
 
-/** Of the settings `proxy.*_timeout`, in milliseconds. */
+/** The values of the settings `proxy.*_timeout`, in milliseconds. */
 export interface Timeouts {
   readonly connect_timeout: number
   readonly write_timeout: number
   readonly read_timeout: number
 }
 
-/** Returns undefined for a URL that SQL has written and no request can use. */
+/** Returns undefined for a URL that was written with manual SQL and is unusable. */
 export function serviceFields(api: Row, timeouts: Timeouts): JsonObject | undefined {
   const url = parseUpstreamUrl(String(api.upstream_url))
   if (!url) return undefined
@@ -25,7 +26,7 @@ export function serviceFields(api: Row, timeouts: Timeouts): JsonObject | undefi
   }
 }
 
-/** Makes the routes of APIs. How exact one has to be depends on the others. */
+/** Builds the routes for APIs. How precise a route has to be depends on the other APIs. */
 export class ApiRoutes {
   readonly #paths: ReadonlySet<string>
   readonly #hasWildcards: boolean
@@ -47,7 +48,7 @@ export class ApiRoutes {
       routes.push({ name, preserve_host, strip_path: false, ...this.#hostFields(String(host).toLowerCase()) })
     if (path)
       routes.push({
-        name: host ? this.#freeName(name && `${name}-path`) : name,
+        name: host ? this.#unusedName(name && `${name}-path`) : name,
         preserve_host,
         strip_path: api.strip_request_path === true,
         ...this.#pathFields(String(path)),
@@ -55,16 +56,19 @@ export class ApiRoutes {
     return routes
   }
 
-  /** Without a path, a route for a wildcard would come after those for paths, and among others by chance. */
+  /**
+   * Without a path, a route for a wildcard host would rank below routes for paths, and in arbitrary order
+   * among other wildcard routes.
+   */
   #hostFields(host: string): JsonObject {
     const isContested = isWildcard(host) && (this.#hasWildcards || this.#paths.size > 0)
     return { hosts: [host], ...(isContested && { paths: ['~/'], regex_priority: host.length }) }
   }
 
   /**
-   * `/orders` of a route is also the beginning of `/orders2`. If another API has that, its requests must not
-   * change their upstream and plugins. Regular expressions have no length, so their priority tells the longer
-   * one.
+   * A route for `/orders` also matches `/orders2`. If another API serves that path, its requests must keep
+   * their upstream and plugins, so a regular expression is used. Those are not ranked by length, so
+   * `regex_priority` makes the longer one win.
    */
   #pathFields(path: string): JsonObject {
     const segments = path.split('/')
@@ -74,9 +78,9 @@ export class ApiRoutes {
     return { paths: [`~${literal}(?:/|$)`], regex_priority: segments.length - 1 }
   }
 
-  #freeName(name: Json): Json {
+  #unusedName(name: Json): Json {
     if (typeof name !== 'string') return null
-    if (this.#names.has(name)) return this.#freeName(`${name}-path`)
+    if (this.#names.has(name)) return this.#unusedName(`${name}-path`)
     this.#names.add(name)
     return name
   }

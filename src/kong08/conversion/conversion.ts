@@ -1,6 +1,6 @@
 // Converts the configuration of Kong 0.8 to services and routes, with their plugins, consumers and
-// credentials. An API stays one if a plugin of it works for APIs alone: its route would serve requests that
-// the plugin refuses.
+// credentials. An API is not converted if one of its plugins only works for APIs, since its route would serve
+// requests that the plugin rejects.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
@@ -24,7 +24,7 @@ import { convertConfig } from './plugin-configs.ts'
 export interface ConversionOptions {
   readonly store: Pick<Store, 'scan'>
   readonly model: GatewayModel
-  /** For APIs. */
+  /** The plugins for Kong 0.8 APIs. */
   readonly plugins: readonly Plugin[]
   readonly timeouts: Timeouts
 }
@@ -43,7 +43,7 @@ export async function convertApis(options: ConversionOptions): Promise<Converted
   return { rows: conversion.rows, notes: conversion.notes.toJSON() }
 }
 
-/** Both models call the tables of credentials the same. */
+/** The credential tables have the same names in both models. */
 async function readTables({ store, model, plugins }: ConversionOptions): Promise<Stored> {
   const credentials = plugins
     .flatMap(({ entities }) => entities)
@@ -68,7 +68,7 @@ class ApiConversion {
   readonly #options: ConversionOptions
   readonly #stored: Stored
   readonly #routes: ApiRoutes
-  /** Of one API, or null for all. */
+  /** The plugin rows by API id. The key null has those for all APIs. */
   readonly #plugins: ReadonlyMap<Json, readonly Row[]>
   readonly #configs = new Map<Row, Promise<JsonObject | string>>()
 
@@ -102,7 +102,7 @@ class ApiConversion {
     else this.rows.set(kind, [row])
   }
 
-  /** A plugin that runs before the consumer is known ignores what is configured for one. */
+  /** A plugin that runs before the consumer is known ignores per-consumer configurations. */
   #hasEffect({ name, consumer_id }: Row): boolean {
     const plugin = this.#options.plugins.find((plugin) => plugin.name === name)
     return !consumer_id || (plugin?.perConsumer === true && plugin.authenticates === undefined)
@@ -110,7 +110,7 @@ class ApiConversion {
 
   #addCredential(kind: string, { consumer_id, created_at: _, redirect_uri, ...fields }: Row): void {
     const { rsa_public_key: key, username, client_id, id } = fields
-    const note = whyLeftOut(kind, fields)
+    const note = skipReason(kind, fields)
     if (note) {
       this.notes.add(kind.replace(/s$/, '').replace('_', ' '), String(username ?? client_id ?? id), note)
       return
@@ -127,14 +127,17 @@ class ApiConversion {
     const name = String(api.name ?? api.id)
     const service = serviceFields(api, this.#options.timeouts)
     const plugins = this.#pluginsOf(api)
-    const general = this.#plugins.get(null) ?? []
-    const obstacles = await this.#obstacles([...plugins, ...general.filter(({ consumer_id }) => consumer_id)])
-    if (!service) obstacles.push(['upstream_url', 'it is not a URL'])
-    for (const [field, reason] of obstacles) {
+    const globalPlugins = this.#plugins.get(null) ?? []
+    const blockers = await this.#findBlockers([
+      ...plugins,
+      ...globalPlugins.filter(({ consumer_id }) => consumer_id),
+    ])
+    if (!service) blockers.push(['upstream_url', 'it is not a URL'])
+    for (const [field, reason] of blockers) {
       const hint = 'The API keeps serving requests. Fix this, then run the command again.'
       this.notes.add('api', name, { field, message: `remains an API: ${reason}`, hint })
     }
-    if (!service || obstacles.length > 0) return
+    if (!service || blockers.length > 0) return
     const id = api.id as string
     this.#add('services', { id, name: api.name ?? null, ...service })
     const ssl = plugins.find((row) => row.name === 'ssl' && row.enabled === true)
@@ -147,7 +150,7 @@ class ApiConversion {
         service: id,
         protocols,
         ...route,
-        // An API would cut off the name of the method.
+        // For gRPC, stripping the path as the API does would remove the method name.
         ...(isGrpc && { strip_path: false }),
       })
     if (ssl) this.#addCertificate(api, ssl)
@@ -156,22 +159,27 @@ class ApiConversion {
   }
 
   /**
-   * Its own, and those for all APIs that it does not replace: a global plugin would be for other routes, too.
+   * Returns the API's own plugins, and the plugins for all APIs that it does not override. The latter are
+   * copied to the service, since a global plugin would apply to other routes too.
    */
   #pluginsOf({ id = null }: Row): readonly Row[] {
-    const own = this.#plugins.get(id) ?? []
-    const general = (this.#plugins.get(null) ?? []).filter((row) => !row.consumer_id && row.enabled === true)
+    const apiPlugins = this.#plugins.get(id) ?? []
+    const globalPlugins = (this.#plugins.get(null) ?? []).filter(
+      (row) => !row.consumer_id && row.enabled === true,
+    )
     const isReplaced = (row: Row) =>
-      own.some(({ name, consumer_id, enabled }) => name === row.name && !consumer_id && enabled === true)
-    const inherited = general.filter((row) => !isReplaced(row))
+      apiPlugins.some(
+        ({ name, consumer_id, enabled }) => name === row.name && !consumer_id && enabled === true,
+      )
+    const inherited = globalPlugins.filter((row) => !isReplaced(row))
     const names = inherited.map(({ name }) => name)
-    return [...own.filter((row) => row.consumer_id || !names.includes(row.name)), ...inherited]
+    return [...apiPlugins.filter((row) => row.consumer_id || !names.includes(row.name)), ...inherited]
   }
 
-  /** Plugins that work for APIs alone. */
-  async #obstacles(plugins: readonly Row[]): Promise<(readonly [field: string, reason: string])[]> {
+  /** Returns the plugins that only work for APIs, with the reasons. */
+  async #findBlockers(plugins: readonly Row[]): Promise<(readonly [field: string, reason: string])[]> {
     const found = plugins
-      .filter((row) => row.enabled === true && !isReplacedByOthers(row))
+      .filter((row) => row.enabled === true && !needsNoConversion(row))
       .map(async (row) => {
         const reason = await this.#configOf(row)
         return typeof reason === 'string' ? [[`plugin ${row.name}`, reason] as const] : []
@@ -179,7 +187,7 @@ class ApiConversion {
     return (await Promise.all(found)).flat()
   }
 
-  /** @param service  its id; null for all */
+  /** @param service  the service's id; null for a global plugin */
   async #addPlugin(row: Row, service: string | null): Promise<void> {
     const { id, name, consumer_id: consumer = null, enabled, api_id } = row
     if (name === 'ssl') return
@@ -208,7 +216,7 @@ class ApiConversion {
       })
   }
 
-  /** Returns the reason if it cannot be one for a route. */
+  /** Returns the plugin's configuration for routes, or the reason why it cannot be converted. */
   #configOf(row: Row): Promise<JsonObject | string> {
     const known = this.#configs.get(row)
     if (known) return known
@@ -226,7 +234,7 @@ class ApiConversion {
     return config
   }
 
-  /** For the server name that the API has. */
+  /** Adds the `ssl` plugin's certificate, with an SNI for the API's host. */
   #addCertificate({ id: apiId, request_host: host }: Row, { id, config }: Row): void {
     const { cert, key, only_https, accept_http_if_already_terminated } = config as JsonObject
     if (only_https && accept_http_if_already_terminated)
@@ -263,8 +271,8 @@ class ApiConversion {
   }
 }
 
-/** A credential that lets nobody in for APIs must not begin to do so for routes. */
-function whyLeftOut(kind: string, credential: Row): Note | undefined {
+/** A credential that authenticates nobody for APIs must not start to work for routes. */
+function skipReason(kind: string, credential: Row): Note | undefined {
   const secret = { basicauth_credentials: 'password', hmacauth_credentials: 'secret' }[kind]
   if (secret !== undefined && typeof credential[secret] !== 'string')
     return { message: `skipped because it has no ${secret} and never worked`, hint: `Give it a ${secret}.` }
@@ -276,7 +284,7 @@ function whyLeftOut(kind: string, credential: Row): Note | undefined {
 
 const withoutVaults = () => ({ variable: undefined, value: undefined })
 
-function isReplacedByOthers({ name }: Row): boolean {
+function needsNoConversion({ name }: Row): boolean {
   return name === 'ssl' || retired.includes(String(name))
 }
 

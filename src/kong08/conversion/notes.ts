@@ -2,7 +2,7 @@
 import type { ReportedError } from '../../reports/configuration-change.ts'
 
 export interface Note {
-  /** Of what is converted, for example `request_path`. */
+  /** The field of the converted entity, for example `request_path`. */
   readonly field?: string
   readonly message: string
   /** The remedy. */

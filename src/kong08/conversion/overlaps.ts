@@ -25,7 +25,7 @@ export function noteOverlaps(converted: Tables, stored: Tables, notes: Notes): v
   }
   for (const [row, other] of pairs('consumers', 'username'))
     if (row.id !== other.id) notes.add('consumer', String(row.username), sameUsername)
-  // Services get new ids, so the one of an earlier run is known by its URL alone.
+  // Services get new ids, so a service from an earlier run is recognized only by its URL.
   for (const [row, other] of pairs('services', 'name'))
     if (urlOf(row) !== urlOf(other)) notes.add('api', String(row.name), sameName)
   if (!converted.has('routes')) return

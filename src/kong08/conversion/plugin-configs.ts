@@ -1,4 +1,5 @@
-// Configurations of plugins for APIs, as the plugins of the same name for routes have them.
+// Converts the configuration of a plugin for Kong 0.8 APIs to that of the plugin with the same name for
+// routes.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import type { Note } from './notes.ts'
 
@@ -13,18 +14,18 @@ export function convertConfig(
   stored: JsonObject,
 ): { readonly config: JsonObject; readonly notes: readonly Note[] } {
   const { convert = (config: JsonObject) => config, notes } = conversions[plugin] ?? {}
-  // Null stands for the default of a route's plugin, and for none of an API's.
+  // For a route's plugin, null means the default. For an API's plugin, it means not set.
   const given = Object.fromEntries(Object.entries(stored).filter(([, value]) => value !== null))
   return { config: convert(given), notes: (notes?.(given) ?? []).filter((note) => note !== false) }
 }
 
-const refusal: Note = {
+const statusChangeNote: Note = {
   message: 'invalid credentials receive a 401 instead of a 403',
   hint: 'Update clients that rely on the 403.',
 }
-const authentication: PluginConversion = { notes: () => [refusal] }
+const authentication: PluginConversion = { notes: () => [statusChangeNote] }
 
-const lists: PluginConversion = {
+const allowDenyLists: PluginConversion = {
   convert: ({ whitelist: allow = null, blacklist: deny = null, ...config }) => ({
     ...config,
     ...(isFilled(allow) && { allow }),
@@ -32,50 +33,50 @@ const lists: PluginConversion = {
   }),
 }
 
-/** The defaults of routes differ: each node counts for itself, and an outage of the store causes no 500. */
-const counting = ({
+/** The defaults for routes differ: each node counts for itself, and an outage of the store causes no 500. */
+const convertRateLimit = ({
   policy = 'cluster',
   continue_on_error = false,
-  async: isAhead,
+  async: isAsync,
   ...config
 }: JsonObject) => ({
   ...config,
   policy,
   fault_tolerant: continue_on_error,
-  ...(isAhead === true && { sync_rate: 1 }),
+  ...(isAsync === true && { sync_rate: 1 }),
 })
 
-const records: PluginConversion = {
+const loggingConversion: PluginConversion = {
   notes: () => [
     { message: 'records contain service and route instead of api', hint: 'Update the tools that read them.' },
   ],
 }
 
-const namesChange: Note = {
+const metricNamesNote: Note = {
   message: 'metrics are named kong.service.<service>.… instead of kong.<api>.…',
   hint: 'Update the dashboards that use them.',
 }
 
-/** Datadog has the others as tags of these. */
-const measured = ['request_count', 'latency', 'request_size', 'response_size']
-const metricNames = [...measured, 'status_count', 'unique_users', 'request_per_user']
+/** The metrics that the datadog plugin keeps. It reports the other ones as tags of these. */
+const datadogMetrics = ['request_count', 'latency', 'request_size', 'response_size']
+const metricNames = [...datadogMetrics, 'status_count', 'unique_users', 'request_per_user']
 
 function metric(name: string): JsonObject {
-  const isOfConsumer = ['unique_users', 'request_per_user'].includes(name)
+  const isPerConsumer = ['unique_users', 'request_per_user'].includes(name)
   const type = /_(count|per_user)$/.test(name) ? 'counter' : 'gauge'
   return {
     ...(name === 'unique_users' ? { name, stat_type: 'set' } : { name, stat_type: type, sample_rate: 1 }),
-    ...(isOfConsumer && { consumer_identifier: 'consumer_id' }),
+    ...(isPerConsumer && { consumer_identifier: 'consumer_id' }),
   }
 }
 
 const bytesPerMebibyte = 1024 * 1024
 
 const conversions: Readonly<Record<string, PluginConversion>> = {
-  acl: lists,
-  'ip-restriction': lists,
+  acl: allowDenyLists,
+  'ip-restriction': allowDenyLists,
   'bot-detection': {
-    ...lists,
+    ...allowDenyLists,
     notes: () => [
       {
         message: 'client libraries such as okhttp and Go-http-client are also rejected',
@@ -90,7 +91,7 @@ const conversions: Readonly<Record<string, PluginConversion>> = {
   'ldap-auth': authentication,
   oauth2: {
     notes: () => [
-      refusal,
+      statusChangeNote,
       {
         message: 'tokens are not in the file, but --apply copies them',
         hint: 'Run it again just before you delete the API.',
@@ -101,7 +102,8 @@ const conversions: Readonly<Record<string, PluginConversion>> = {
     convert: ({ origin, credentials = false, ...config }) => ({
       ...config,
       ...(origin !== undefined && { origins: [origin] }),
-      // Browsers ignore it beside `*`, which an API sends then. A route would name each origin.
+      // Without an origin, an API sends `*`, with which browsers ignore `credentials`. A route would echo
+      // each origin, and so really allow credentials.
       credentials: credentials === true && origin !== undefined && origin !== '*',
     }),
     notes: ({ credentials, origin = '*' }) => [
@@ -117,8 +119,8 @@ const conversions: Readonly<Record<string, PluginConversion>> = {
         },
     ],
   },
-  'rate-limiting': { convert: counting },
-  'response-ratelimiting': { convert: counting },
+  'rate-limiting': { convert: convertRateLimit },
+  'response-ratelimiting': { convert: convertRateLimit },
   'request-size-limiting': {
     convert: ({ allowed_payload_size: size = 128 }) =>
       Number.isInteger(size)
@@ -126,15 +128,15 @@ const conversions: Readonly<Record<string, PluginConversion>> = {
         : { allowed_payload_size: Math.floor(Number(size) * bytesPerMebibyte), size_unit: 'bytes' },
   },
   'request-transformer': { convert: (config) => withoutTemplates(config) as JsonObject },
-  'file-log': records,
-  'http-log': records,
-  'tcp-log': records,
-  'udp-log': records,
-  loggly: records,
+  'file-log': loggingConversion,
+  'http-log': loggingConversion,
+  'tcp-log': loggingConversion,
+  'udp-log': loggingConversion,
+  loggly: loggingConversion,
   syslog: {
     convert: ({ host: _, port: __, ...config }) => config,
     notes: (config) => [
-      ...(records.notes?.(config) ?? []),
+      ...(loggingConversion.notes?.(config) ?? []),
       {
         message: "records go to the machine's syslog instead of a UDP port",
         hint: 'Configure syslog to forward them, or use udp-log.',
@@ -143,20 +145,20 @@ const conversions: Readonly<Record<string, PluginConversion>> = {
   },
   statsd: {
     convert: ({ timeout: _, metrics, ...config }) => ({ ...config, ...metricsOf(metrics, metricNames) }),
-    notes: () => [namesChange],
+    notes: () => [metricNamesNote],
   },
   datadog: {
     convert: ({ timeout: _, metrics, tags, ...config }) => ({
       ...config,
-      ...metricsOf(metrics, measured, tags),
+      ...metricsOf(metrics, datadogMetrics, tags),
     }),
     notes: () => [
-      { message: 'metrics are tagged with service, status and consumer', hint: namesChange.hint },
+      { message: 'metrics are tagged with service, status and consumer', hint: metricNamesNote.hint },
     ],
   },
 }
 
-/** All of them are the default of a route's plugin, too. */
+/** Returns no fields if all metrics are selected, since that is also the default for routes. */
 function metricsOf(metrics: Json = metricNames, known: readonly string[], tags?: Json): JsonObject {
   const names = metrics as readonly string[]
   if (names.length === metricNames.length && tags === undefined) return {}
@@ -168,7 +170,7 @@ function isFilled(list: Json): boolean {
   return Array.isArray(list) && list.length > 0
 }
 
-/** For a route, `$(` begins an expression. */
+/** Escapes `$(`, which begins a template expression in the plugin for routes. */
 function withoutTemplates(value: Json): Json {
   if (typeof value === 'string') return value.replaceAll('$(', "$('$(')")
   if (Array.isArray(value)) return value.map(withoutTemplates)

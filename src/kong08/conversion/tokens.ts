@@ -1,4 +1,5 @@
-// Copies the OAuth tokens that applications have for APIs. Files have no tokens, as there can be very many.
+// Copies the OAuth tokens of Kong 0.8 APIs to the converted services. Configuration files contain no tokens,
+// as there can be very many.
 import type { Json, Row } from '../../base/json.ts'
 import type { StoreTransaction } from '../../datastore/rows/store.ts'
 import { gatewayTables, tableOf } from '../../model/stored.ts'
@@ -15,18 +16,18 @@ type Ids = ReadonlyMap<Json | undefined, Json | undefined>
 const pageRows = 1000
 
 /**
- * For applications and services that this transaction or an earlier one has made from those of APIs.
- * @returns  how many tokens were missing
+ * Copies the tokens of the applications and services that this or an earlier transaction has converted.
+ * @returns  the number of copied tokens
  */
 export async function copyTokens(rows: StoreTransaction): Promise<number> {
   const table = tableOf(oauth2Tokens)
   const known = await idsBy('access_token', rows, table)
   const clients = await idsBy('client_id', rows, tableOf(oauth2Credentials), oauth2Credential)
-  const places = await idsBy('name', rows, gatewayTables.services, api)
+  const serviceIds = await idsBy('name', rows, gatewayTables.services, api)
   let copied = 0
   for await (const page of pagesOf(rows, oauth2Token)) {
     const tokens = page.flatMap(({ api_id, credential_id, created_at, ...token }): Row[] => {
-      const [credential, service] = [clients.get(credential_id), api_id ? places.get(api_id) : null]
+      const [credential, service] = [clients.get(credential_id), api_id ? serviceIds.get(api_id) : null]
       if (known.has(token.access_token) || credential === undefined || service === undefined) return []
       return [{ ...token, credential, service, created_at: Math.floor(Number(created_at) / 1000) }]
     })

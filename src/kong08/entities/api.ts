@@ -3,7 +3,7 @@ import { coreFields, defineEntity, type FieldVerdict } from '../../model/tables/
 import { maskUrl } from '../../model/tables/masks.ts'
 import { parseUpstreamUrl } from './upstream-url.ts'
 
-/** Matches requests by host or path, and names their upstream. */
+/** A Kong 0.8 API: matches requests by host or path, and defines their upstream. */
 export const api = defineEntity({
   name: 'apis',
   alias: 'name',

@@ -2,7 +2,7 @@ import { coreFields, defineEntity } from '../../model/tables/define.ts'
 
 /**
  * A plugin configuration for one API or all, and one consumer or all. `config` is validated by the Admin API,
- * which knows the field tables of plugins.
+ * which has the field tables of plugins.
  */
 export const plugin = defineEntity({
   name: 'plugins',

@@ -3,7 +3,7 @@ import type { UpstreamUrl } from '../../proxy/http/upstream.ts'
 
 /** Returns undefined for a URL that can't be connected to or sent. */
 export function parseUpstreamUrl(url: string): UpstreamUrl | undefined {
-  // The URL parser skips blanks and control characters, and accepts `http:///x` and `http:\\x`.
+  // The URL parser skips whitespace and control characters, and accepts `http:///x` and `http:\\x`.
   if (/[\s\p{Cc}]/u.test(url) || !URL.canParse(url)) return undefined
   const parts = shape.exec(url)?.groups
   if (!parts) return undefined

@@ -1,4 +1,4 @@
-// Allows or refuses consumers by their groups.
+// Allows or rejects consumers by their groups.
 
 import { lookupBy } from '../../model/tables/define.ts'
 import { andThen, Refusal } from '../../plugins/api/plugin.ts'

@@ -1,5 +1,5 @@
-// Patterns of bot-detection for APIs. Version 0.1.0 had a syntax of its own, which RE2's nearly includes. The
-// rest is translated, so that RE2 matches all patterns, in linear time.
+// Compiles the User-Agent patterns of the bot-detection plugin for APIs. Version 0.1.0 had its own syntax,
+// which is nearly a subset of RE2's. The rest is translated, so that RE2 runs all patterns, in linear time.
 import { compilePattern, type Pattern } from '../../plugins/kit/pattern.ts'
 
 /** @throws {Error} as `compilePattern` */
@@ -16,7 +16,7 @@ export function compileAgentPattern(source: string): Pattern {
   }
 }
 
-/** Matches quoted text, an escape or a class of RE2. */
+/** Matches quoted text, an escape or a character class in RE2 syntax. */
 const escapeOrClass = /\\Q.*?(?:\\E|$)|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*\]/gs
 
 /** Lets `\s` match U+00A0, the only other space that a header can contain. */
@@ -55,7 +55,7 @@ interface Piece {
   readonly steps: number
 }
 
-/** Writes out the counted repetitions of groups. RE2 refuses nested counts whose product exceeds 1,000. */
+/** Writes out the counted repetitions of groups. RE2 rejects nested counts whose product exceeds 1,000. */
 function unfoldGroups(source: string): string {
   const outer: Piece[][] = []
   let pieces: Piece[] = []
@@ -78,7 +78,7 @@ function unfoldGroups(source: string): string {
 function repeat({ text, steps }: Piece, count: string): Piece {
   const [least = 0, most = least] = (count.match(/\d+/g) ?? []).map(Number)
   const isOpen = count.includes(',}')
-  // A piece without steps, such as `(a){0}`, still has a text that would be written out.
+  // A piece without steps, such as `(a){0}`, still has source text that would be written out.
   const total = Math.max(steps, 1) * (isOpen ? least + 1 : most)
   if (most < least || total > stepsMax) throw new SyntaxError('has too many repetitions')
   if (!text.startsWith('(?:')) return { text: text + count, steps: total }

@@ -40,8 +40,8 @@ export const basicAuth = defineShippedPlugin({
         )
         if (found === undefined) throw unauthorized('Unauthorized', challengeOf('Basic'))
         return andThen(found, (credential) => {
-          if (!credential) throw invalid()
-          return identifyOwner(request, credential, catalog, invalid)
+          if (!credential) throw invalidCredentials()
+          return identifyOwner(request, credential, catalog, invalidCredentials)
         })
       },
       stop: () => passwords.stop(),
@@ -49,6 +49,6 @@ export const basicAuth = defineShippedPlugin({
   },
 })
 
-function invalid(): Refusal {
+function invalidCredentials(): Refusal {
   return new Refusal(403, 'Invalid authentication credentials')
 }

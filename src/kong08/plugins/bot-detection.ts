@@ -1,5 +1,5 @@
-// bot-detection for APIs, with the fields of Kong 0.9 (kong/plugins/bot-detection): ordinary client libraries
-// may pass.
+// bot-detection for APIs, with the fields of Kong 0.9 (kong/plugins/bot-detection): unlike the plugin for
+// routes, it lets ordinary client libraries pass.
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { FieldVerdict } from '../../model/tables/define.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'

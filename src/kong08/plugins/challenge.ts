@@ -8,8 +8,8 @@ export function unauthorized(body: string | object, challenge: string): Refusal 
 }
 
 /**
- * The challenge of a scheme. That of `Basic` asks for UTF-8, since the default is Latin-1 in many clients
- * (RFC 7617, 2.1).
+ * Returns the challenge for an authentication scheme. The one for `Basic` requests UTF-8, since the default
+ * is Latin-1 in many clients (RFC 7617, 2.1).
  */
 export function challengeOf(scheme: string): string {
   const charset = scheme.toLowerCase() === 'basic' ? ', charset="UTF-8"' : ''

@@ -2,9 +2,9 @@ import type { Migration } from 'kysely/migration'
 import { sqlMigration } from '../../plugins/kit/sql-migration.ts'
 
 /**
- * Returns the first migration of a logged entity that belongs to consumers.
+ * Returns the first migration of an entity that belongs to consumers, and whose changes go to the event log.
  * @param columns  definitions of its own columns and constraints, in SQL
- * @param index    finds the rows of a consumer; empty if a constraint does
+ * @param index    SQL for the index on `consumer_id`; empty if a constraint already provides one
  */
 export function consumerTable(
   name: string,

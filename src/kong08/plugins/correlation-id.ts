@@ -1,4 +1,4 @@
-// correlation-id as in Kong 0.8 (kong/plugins/correlation-id): it runs last, so refused requests have no ID.
+// correlation-id as in Kong 0.8 (kong/plugins/correlation-id): it runs last, so rejected requests have no ID.
 
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { createIdPhases } from '../../plugins/shipped/correlation-id/correlation-id.ts'

@@ -103,7 +103,10 @@ const originChoice = memoize(({ origin }: OriginConfig): OriginChoice => {
   return () => allowed
 })
 
-/** To name each origin in place of `*` would let every page act with the cookies of its visitors. */
+/**
+ * Credentials need an explicit origin: echoing each origin instead of `*` would let every page act with the
+ * cookies of its visitors.
+ */
 function warnOfConfig({ origin, credentials }: JsonObject): string | undefined {
   if (typeof origin === 'string' && origin !== '*') return originWarning(origin)
   return credentials
@@ -111,7 +114,7 @@ function warnOfConfig({ origin, credentials }: JsonObject): string | undefined {
     : undefined
 }
 
-/** Kong 0.8 accepts any value of a header. `warnOfConfig` names those that no browser sends. */
+/** Kong 0.8 accepts any valid header value. `warnOfConfig` warns about values that no browser sends. */
 function checkOrigin(value: Json): FieldVerdict {
   const text = String(value)
   const origin = parseOrigin(text)

@@ -1,4 +1,4 @@
-// datadog as in Kong 0.8 (kong/plugins/datadog), with tags besides.
+// datadog as in Kong 0.8 (kong/plugins/datadog), plus support for tags.
 import type { Json } from '../../base/json.ts'
 import type { FieldVerdict } from '../../model/tables/define.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
@@ -26,13 +26,13 @@ export const datadog = defineShippedPlugin({
       (options) => new UdpSender(options, metricPacking),
       (record, { metrics, ...config }) => {
         const tags = [config.tags ?? []].flat()
-        const end = tags.length === 0 ? '' : `|#${tags.join(',')}`
-        return metricLines(record, metrics).map((line) => line + end)
+        const tagSuffix = tags.length === 0 ? '' : `|#${tags.join(',')}`
+        return metricLines(record, metrics).map((line) => line + tagSuffix)
       },
     ),
 })
 
-/** Refuses the separators of the protocol. */
+/** Rejects tags that contain the protocol's separators. */
 function checkTags(value: Json): FieldVerdict {
   const wrong = [value].flat().find((tag) => /[\s,|#]/.test(String(tag)))
   if (wrong === undefined) return undefined

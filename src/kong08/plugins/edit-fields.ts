@@ -6,16 +6,16 @@ import { maskValues } from '../../model/tables/masks.ts'
 import { headerValue } from '../../plugins/kit/auth/identity.ts'
 import { type Edits, editsOf, mapValues, pairOf, validateHeader } from '../../plugins/kit/editing/edits.ts'
 
-/** @param kinds  subjects of the edits, such as `headers`, by name */
+/** @param kinds  the help text for each kind of value that can be edited, such as `headers` */
 export function editFields(kinds: Readonly<Record<string, string>>): TableFields {
-  const table = (what: string, check: (kind: string) => TableField['check']): TableField => ({
+  const table = (description: string, check: (kind: string) => TableField['check']): TableField => ({
     type: 'table',
-    help: what,
+    help: description,
     fields: Object.fromEntries(
       Object.entries(kinds).map(([kind, help]): [string, TableField] => {
         const ownCheck = check(kind)
-        const isOfPairs = ownCheck && { check: ownCheck, redact: maskValues }
-        return [kind, { type: 'array', default: [], help, ...isOfPairs }]
+        const pairOptions = ownCheck && { check: ownCheck, redact: maskValues }
+        return [kind, { type: 'array', default: [], help, ...pairOptions }]
       }),
     ),
   })
@@ -29,8 +29,8 @@ export function editFields(kinds: Readonly<Record<string, string>>): TableFields
 
 function checkPairs(kind: string): (value: Json) => FieldVerdict {
   return (list) => {
-    const faults = (list as readonly string[]).map((text) => validatePair(kind, text))
-    const error = faults.find((fault) => fault !== undefined)
+    const errors = (list as readonly string[]).map((text) => validatePair(kind, text))
+    const error = errors.find((message) => message !== undefined)
     return error === undefined ? undefined : { error }
   }
 }
@@ -38,8 +38,8 @@ function checkPairs(kind: string): (value: Json) => FieldVerdict {
 function validatePair(kind: string, text: string): string | undefined {
   const [name] = pairOf(text)
   if (name === '' || !text.includes(':')) return `${kind}: expected name:value, got '${text}'`
-  const fault = kind === 'headers' ? validateHeader(text) : undefined
-  return fault && `headers: ${fault}`
+  const message = kind === 'headers' ? validateHeader(text) : undefined
+  return message && `headers: ${message}`
 }
 
 /** Returns the edits of each kind, parsed once per configuration. */

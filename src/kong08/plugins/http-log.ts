@@ -1,5 +1,5 @@
-// http-log as in Kong 0.8 (kong/plugins/http-log): one record per request, which is not repeated if the
-// receiver refuses it.
+// http-log as in Kong 0.8 (kong/plugins/http-log): one record per request, which is not retried if the
+// receiver rejects it.
 import type { Json } from '../../base/json.ts'
 import type { FieldVerdict } from '../../model/tables/define.ts'
 import { mask } from '../../model/tables/masks.ts'

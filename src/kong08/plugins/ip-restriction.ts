@@ -1,4 +1,5 @@
-// ip-restriction as in Kong 0.8 (kong/plugins/ip-restriction): with one list, and its own refusal.
+// ip-restriction as in Kong 0.8 (kong/plugins/ip-restriction): it takes either a whitelist or a blacklist,
+// and has its own error response.
 
 import type { Json, JsonObject } from '../../base/json.ts'
 import { validateRange } from '../../base/net/address-list.ts'
@@ -49,8 +50,8 @@ const mayPass = addressRule(({ whitelist, blacklist }: JsonObject) => {
 
 function checkRanges(value: Json): FieldVerdict {
   for (const text of rangesOf(value)) {
-    const fault = validateRange(text)
-    if (fault !== undefined) return { error: `cannot parse '${text}': ${fault}` }
+    const error = validateRange(text)
+    if (error !== undefined) return { error: `cannot parse '${text}': ${error}` }
   }
   return undefined
 }

@@ -15,7 +15,7 @@ import { verifierOf } from '../../plugins/shipped/jwt/verifiers.ts'
 import { challengeOf, unauthorized } from './challenge.ts'
 import { consumerTable } from './consumer-table.ts'
 import { jwtSecret, kong08Algorithms } from './jwt-credential.ts'
-import { splitAtBlanks } from './word-list.ts'
+import { splitAtWhitespace } from './word-list.ts'
 
 export const jwt = defineShippedPlugin({
   name: 'jwt',
@@ -28,7 +28,7 @@ export const jwt = defineShippedPlugin({
     uri_param_names: {
       type: 'array',
       default: () => ['jwt'],
-      check: splitAtBlanks,
+      check: splitAtWhitespace,
       help: 'query parameters that can hold the token, in order of preference',
     },
     key_claim_name: {
@@ -71,8 +71,8 @@ export const jwt = defineShippedPlugin({
           const verify = verifierOf(credential, config.secret_is_base64 === true)
           if (!tokens.isSigned(token, verify)) throw new Refusal(403, 'Invalid signature')
           checkTimes(token, config, clock)
-          const gone = () => new Refusal(403, `Could not find consumer for '${claim}=${key}'`)
-          return identifyOwner(request, credential, catalog, gone)
+          const consumerMissing = () => new Refusal(403, `Could not find consumer for '${claim}=${key}'`)
+          return identifyOwner(request, credential, catalog, consumerMissing)
         })
       },
     }
@@ -84,8 +84,7 @@ const challenge = challengeOf('Bearer')
 
 /**
  * Returns the token of the first query parameter that has one, else of the header.
- * @throws {Refusal} for none or
- * several
+ * @throws {Refusal} if there is no token, or more than one
  */
 function tokenOf(request: PluginRequest, config: JsonObject): string {
   const names = request.query === undefined ? [] : ((config.uri_param_names ?? []) as readonly string[])
@@ -108,10 +107,10 @@ function readToken(text: string, tokens: TokenCache): ReturnType<TokenCache['rea
 
 /** @throws {Refusal} 403 with the error of each claim */
 function checkTimes({ claims }: Token, { claims_to_verify }: JsonObject, clock: Clock): void {
-  const faults = validateTimeClaims(
+  const errors = validateTimeClaims(
     claims,
     (claims_to_verify ?? []) as readonly ('exp' | 'nbf')[],
     clock.now(),
   )
-  if (faults) throw new Refusal(403, faults)
+  if (errors) throw new Refusal(403, errors)
 }

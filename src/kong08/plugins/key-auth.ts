@@ -12,7 +12,7 @@ import { challengeOf, unauthorized } from './challenge.ts'
 import { consumerTable } from './consumer-table.ts'
 import { keyauthCredential } from './key-auth-credential.ts'
 import { hideCredentialsField } from './shared-fields.ts'
-import { splitAtBlanks } from './word-list.ts'
+import { splitAtWhitespace } from './word-list.ts'
 
 export const keyAuth = defineShippedPlugin({
   name: 'key-auth',
@@ -26,7 +26,7 @@ export const keyAuth = defineShippedPlugin({
       type: 'array',
       required: true,
       default: () => ['apikey'],
-      check: splitAtBlanks,
+      check: splitAtWhitespace,
       help: 'query parameters and headers that can hold the key, in order of preference',
     },
     hide_credentials: hideCredentialsField,
@@ -42,7 +42,7 @@ export const keyAuth = defineShippedPlugin({
     access(request, { key_names, hide_credentials }, { catalog }) {
       // The key in the query string, if any, then the one in the headers.
       const keys = [inQuery, inHeaders]
-        .map((place) => takeKey(request, key_names, [place], hide_credentials))
+        .map((location) => takeKey(request, key_names, [location], hide_credentials))
         .filter((key) => key !== undefined)
       if (keys.length > 0) return authenticate(request, keys, catalog)
       throw unauthorized('No API Key found in headers, body or querystring', challengeOf('Key'))
@@ -53,8 +53,8 @@ export const keyAuth = defineShippedPlugin({
 const byKey = lookupBy(keyauthCredential, 'key')
 
 /**
- * Tries the keys in turn.
- * @throws {Refusal} if none is a consumer's
+ * Tries the keys in order.
+ * @throws {Refusal} if no key belongs to a consumer
  */
 function authenticate(
   request: PluginRequest,

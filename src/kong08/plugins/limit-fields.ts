@@ -17,8 +17,8 @@ export const limitFields: TableFields = Object.fromEntries(
 export function validateLimits(config: JsonObject): string | undefined {
   const set = Object.entries(limitsOf(config))
   if (set.length === 0) return `You need to set at least one limit: ${periods.join(', ')}`
-  const nothing = set.find(([, limit]) => limit <= 0)
-  if (nothing) return `Value for ${nothing[0]} must be greater than zero`
+  const nonPositive = set.find(([, limit]) => limit <= 0)
+  if (nonPositive) return `Value for ${nonPositive[0]} must be greater than zero`
   const [longer, shorter] = findContradiction(limitsOf(config)) ?? []
   return longer && `The limit for ${longer} cannot be lower than the limit for ${shorter}`
 }

@@ -6,9 +6,9 @@ import type { Packing } from '../../plugins/kit/logging/udp-sender.ts'
 import { hostField, portField, timeoutField } from './receiver-fields.ts'
 
 /** Returns undefined if the record lacks the value. */
-type Metric = (passed: Passed) => string | undefined
+type Metric = (values: RecordValues) => string | undefined
 
-interface Passed {
+interface RecordValues {
   /** `kong.<api>`; a dot in the name of the API would add a level. */
   readonly prefix: string
   readonly request: JsonObject
@@ -44,31 +44,38 @@ export const metricFields = {
 } as const satisfies TableFields
 
 /**
- * Datagrams fit into an Ethernet frame. The queue is small, as late metrics would count for the wrong minute.
+ * Datagrams fit into an Ethernet frame. The queue is small, as late metrics would be counted in the wrong
+ * minute.
  */
 export const metricPacking: Packing = { recordsAtOnce: 100, charsAtOnce: 1432, charsKept: 256 * 1024 }
 
 export function metricLines(record: JsonObject, wanted: Json | undefined): string[] {
-  const passed = passedOf(record)
-  return [wanted ?? []].flat().flatMap((name) => metrics[String(name)]?.(passed) ?? [])
+  const values = recordValuesOf(record)
+  return [wanted ?? []].flat().flatMap((name) => metrics[String(name)]?.(values) ?? [])
 }
 
-function passedOf({ api, request, response, latencies, authenticated_entity }: JsonObject): Passed {
-  const { consumer_id } = tableOf(authenticated_entity)
+function recordValuesOf({
+  api,
+  request,
+  response,
+  latencies,
+  authenticated_entity,
+}: JsonObject): RecordValues {
+  const { consumer_id } = objectOrEmpty(authenticated_entity)
   return {
-    prefix: `kong.${wordOf(tableOf(api).name)}`,
-    request: tableOf(request),
-    response: tableOf(response),
-    latencies: tableOf(latencies),
+    prefix: `kong.${sanitizeName(objectOrEmpty(api).name)}`,
+    request: objectOrEmpty(request),
+    response: objectOrEmpty(response),
+    latencies: objectOrEmpty(latencies),
     consumer: typeof consumer_id === 'string' ? consumer_id : undefined,
   }
 }
 
-/** Rows written by hand can have other characters than the Admin API allows. */
-function wordOf(name: Json | undefined): string {
+/** Rows written by hand can have characters that the Admin API does not allow. */
+function sanitizeName(name: Json | undefined): string {
   return String(name).replace(/[^\w~-]/g, '_')
 }
 
-function tableOf(value: Json | undefined): JsonObject {
+function objectOrEmpty(value: Json | undefined): JsonObject {
   return isObject(value) ? value : {}
 }

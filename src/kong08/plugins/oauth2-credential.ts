@@ -40,6 +40,6 @@ export const oauth2Credential = defineEntity({
 function checkUris(value: Json): FieldVerdict {
   const uris = value as readonly string[]
   if (uris.length === 0) return { error: 'at least one URI is required' }
-  const fault = uris.map(redirectUri).find((found) => found !== undefined)
-  return fault && { error: String(fault.values[0]) }
+  const problem = uris.map(redirectUri).find((found) => found !== undefined)
+  return problem && { error: String(problem.values[0]) }
 }

@@ -10,7 +10,7 @@ const credentials = consumerTable(
   redirect_uri text[] not null`,
 )
 
-/** Codes are not logged, as no node caches them. The database clock decides when they expire. */
+/** Codes are not in the event log, as no node caches them. The database clock decides when they expire. */
 const codes = `
   create table oauth2_authorization_codes (
     id uuid primary key default gen_random_uuid(),

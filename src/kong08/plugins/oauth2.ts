@@ -21,7 +21,7 @@ import { oauth2Credential } from './oauth2-credential.ts'
 import { migrations } from './oauth2-migrations.ts'
 import { oauth2Token } from './oauth2-token.ts'
 import { hideCredentialsField } from './shared-fields.ts'
-import { splitAtBlanks } from './word-list.ts'
+import { splitAtWhitespace } from './word-list.ts'
 
 export const oauth2 = defineShippedPlugin({
   name: 'oauth2',
@@ -32,7 +32,7 @@ export const oauth2 = defineShippedPlugin({
   config: {
     scopes: {
       type: 'array',
-      check: splitAtBlanks,
+      check: splitAtWhitespace,
       help: 'available scopes; if not set, requested scopes are ignored',
     },
     mandatory_scope: {
@@ -121,27 +121,27 @@ const model: OAuthModel = {
 /** Returns undefined for requests to the upstream. */
 function endpointOf({ incoming, api }: PluginRequest): Endpoint | undefined {
   if (incoming.method !== 'POST') return undefined
-  const [whole = ''] = incoming.target.split('?', 1)
-  const path = whole.replace(/^https?:\/\/[^/]*/i, '')
+  const [urlWithoutQuery = ''] = incoming.target.split('?', 1)
+  const path = urlWithoutQuery.replace(/^https?:\/\/[^/]*/i, '')
   const [, name] = /^\/oauth2\/(authorize|token)\/?$/.exec(path.slice(prefixOf(api, path).length)) ?? []
   return name as Endpoint | undefined
 }
 
 /** An API with host and path serves the endpoints at the root of the host, too. */
-function prefixOf({ request_path: own }: Row, path: string): string {
-  return typeof own === 'string' && path.startsWith(own) ? own.replace(/\/$/, '') : ''
+function prefixOf({ request_path: apiPath }: Row, path: string): string {
+  return typeof apiPath === 'string' && path.startsWith(apiPath) ? apiPath.replace(/\/$/, '') : ''
 }
 
 function identifyBearer(
   request: PluginRequest,
-  shown: PresentedToken | undefined,
+  presented: PresentedToken | undefined,
   catalog: View,
   nowMs: number,
 ): undefined | Promise<undefined> {
-  if (shown === undefined) throw tokenMissing()
-  if (shown === null || isMeantAsReference(shown)) throw tokenInvalid()
-  return andThen(catalog.one(oauth2Token, byAccessToken, shown), (token) => {
-    if (!token || !isGood(token, request.api, nowMs)) throw tokenInvalid()
+  if (presented === undefined) throw tokenMissing()
+  if (presented === null || isMeantAsReference(presented)) throw tokenInvalid()
+  return andThen(catalog.one(oauth2Token, byAccessToken, presented), (token) => {
+    if (!token || !isValidFor(token, request.api, nowMs)) throw tokenInvalid()
     const found = catalog.one(oauth2Credential, byId, String(token.credential_id))
     return andThen(found, (client) => {
       if (!isUsableClient(client)) throw tokenInvalid()
@@ -155,14 +155,14 @@ function identifyBearer(
 }
 
 /** Checks expiry and API. */
-function isGood({ api_id, created_at, expires_in }: Row, api: Row, nowMs: number): boolean {
+function isValidFor({ api_id, created_at, expires_in }: Row, api: Row, nowMs: number): boolean {
   const seconds = Number(expires_in)
-  const isOver = seconds > 0 && nowMs - Number(created_at) > seconds * 1000
-  return !isOver && (api_id == null || api_id === api.id)
+  const isExpired = seconds > 0 && nowMs - Number(created_at) > seconds * 1000
+  return !isExpired && (api_id == null || api_id === api.id)
 }
 
 function checkMandatory(value: Json, { scopes }: JsonObject): FieldVerdict {
-  // `scopes` is not coerced yet; forms send text.
+  // `scopes` is not coerced yet; forms send a string.
   const isGiven = splitList([scopes ?? []].flat().join()).length > 0
   if (value !== true || isGiven) return undefined
   return { error: 'To set a mandatory scope you also need to create available scopes' }

@@ -29,7 +29,7 @@ import { syslog } from './syslog.ts'
 import { tcpLog } from './tcp-log.ts'
 import { udpLog } from './udp-log.ts'
 
-/** The order decides between equal priorities. */
+/** The order breaks ties between plugins with equal priority. */
 export const kong08Plugins: readonly Plugin[] = [
   jwt,
   acl,

@@ -1,5 +1,5 @@
-// rate-limiting as in Kong 0.8 (kong/plugins/rate-limiting): each API has its own counters, for all nodes
-// unless configured.
+// rate-limiting as in Kong 0.8 (kong/plugins/rate-limiting): each API has its own counters, shared by all
+// nodes by default.
 
 import { Refusal } from '../../plugins/api/plugin.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'

@@ -1,4 +1,5 @@
-// The fields with which plugins of Kong 0.8 name a receiver, time their connections, and choose severities.
+// The configuration fields that Kong 0.8's logging plugins share: the receiver's address, connection
+// timeouts, and severities.
 
 import type { Json } from '../../base/json.ts'
 import { isPort, parseHost } from '../../base/net/address.ts'
@@ -38,7 +39,7 @@ export const connectionFields = {
   },
 } as const satisfies TableFields
 
-/** @param portField  named in the warning */
+/** @param portField  the field that the warning points to for the port */
 export function warnOfHost(value: Json, portField: string): string | undefined {
   if (parseHost(String(value)) !== undefined) return undefined
   return `expected only a host name or address, got '${value}'; specify the port in ${portField}`

@@ -1,4 +1,4 @@
-// request-size-limiting for APIs: the limit is in MiB alone. Kong 0.8 counts 100,000 bytes for each
+// request-size-limiting for APIs. The limit is always in MiB, whereas Kong 0.8 counts 100,000 bytes per unit
 // (kong/plugins/request-size-limiting/handler.lua).
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import {
@@ -8,7 +8,7 @@ import {
 
 const bytesPerMebibyte = 1024 * 1024
 
-/** Kong answers 417 to clients that wait for permission to send the body. */
+/** Kong responds with 417 to clients that wait for permission to send the body. */
 const expectationFailed = sizeRejection(417)
 
 export const requestSizeLimiting = defineShippedPlugin({
@@ -24,9 +24,9 @@ export const requestSizeLimiting = defineShippedPlugin({
   },
   phases: {
     access(request, config) {
-      // Any `Expect` is `100-continue`: the gateway refuses other values (RFC 9110, 10.1.1).
-      const refusal = request.incoming.headers.has('expect') ? expectationFailed : undefined
-      return limitBody(request, Number(config.allowed_payload_size) * bytesPerMebibyte, refusal)
+      // Any `Expect` is `100-continue`: the gateway rejects other values (RFC 9110, 10.1.1).
+      const rejection = request.incoming.headers.has('expect') ? expectationFailed : undefined
+      return limitBody(request, Number(config.allowed_payload_size) * bytesPerMebibyte, rejection)
     },
   },
 })

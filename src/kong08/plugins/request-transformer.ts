@@ -1,5 +1,5 @@
-// request-transformer as in Kong 0.8 (kong/plugins/request-transformer): without templates, names and methods
-// stay.
+// request-transformer as in Kong 0.8 (kong/plugins/request-transformer): it has no templates, and can neither
+// rename anything nor change the method.
 import { andThen } from '../../plugins/api/plugin.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { editBody, editHeaders, editQuery } from '../../plugins/shipped/request-transformer/request-edits.ts'

@@ -1,5 +1,5 @@
-// response-ratelimiting as in Kong 0.8 (kong/plugins/response-ratelimiting): counts for all nodes unless
-// configured, and refuses if it cannot count.
+// response-ratelimiting as in Kong 0.8 (kong/plugins/response-ratelimiting): by default, all nodes share the
+// counters, and requests are rejected if they cannot be counted.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { isFieldName } from '../../plugins/kit/header-field.ts'
@@ -39,9 +39,9 @@ export const responseRatelimiting = defineShippedPlugin({
   },
   example: { limits: { video: { minute: 10 } } },
   checkConfig({ limits }) {
-    const all = Object.values(tableOf(limits))
+    const all = Object.values(objectOrEmpty(limits))
     if (all.length === 0) return 'You need to set at least one limit name'
-    return all.map((each) => validateLimits(tableOf(each))).find((fault) => fault !== undefined)
+    return all.map((each) => validateLimits(objectOrEmpty(each))).find((error) => error !== undefined)
   },
   entities: [metrics.entity],
   migrations: { '0001_metrics': metrics.migration },
@@ -61,10 +61,10 @@ export const responseRatelimiting = defineShippedPlugin({
 
 /** Names become parts of header names. */
 function checkNames(limits: Json) {
-  const wrong = Object.keys(tableOf(limits)).find((name) => !isFieldName(name))
+  const wrong = Object.keys(objectOrEmpty(limits)).find((name) => !isFieldName(name))
   return wrong === undefined ? undefined : { error: `'${wrong}' cannot be part of a header name` }
 }
 
-function tableOf(value: Json | undefined): JsonObject {
+function objectOrEmpty(value: Json | undefined): JsonObject {
   return isObject(value) ? value : {}
 }

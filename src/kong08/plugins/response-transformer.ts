@@ -1,5 +1,5 @@
-// response-transformer as in Kong 0.8 (kong/plugins/response-transformer): names stay, and new JSON values
-// are texts.
+// response-transformer as in Kong 0.8 (kong/plugins/response-transformer): it cannot rename anything, and new
+// JSON values are always strings.
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { transformResponses } from '../../plugins/shipped/response-transformer/response-edits.ts'
 import { editFields, editsBy } from './edit-fields.ts'

@@ -15,7 +15,7 @@ export function trimToken(value: Json): FieldVerdict {
   return { value: String(value).trim() }
 }
 
-/** Check of the field `header_name`. */
+/** Validates the field `header_name`. */
 export function checkHeaderName(value: Json): FieldVerdict {
   if (isFieldName(String(value))) return undefined
   return { error: `header_name: not a valid header name: '${value}'` }

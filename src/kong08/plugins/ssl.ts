@@ -1,4 +1,4 @@
-// Serves an API's own certificate, and can refuse plain requests.
+// Serves an API's own certificate, and can reject requests without TLS.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import { codeOf } from '../../base/errors.ts'
@@ -11,7 +11,7 @@ import type { PluginAnswer } from '../../plugins/api/request.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 
 /** Kong 0.8 shows these computed values, so its exported configurations contain them. */
-const computedBefore: TableField = {
+const ignoredComputedField: TableField = {
   type: 'string',
   secret: true,
   check: () => ({ value: null }),
@@ -44,8 +44,8 @@ export const ssl = defineShippedPlugin({
       default: false,
       help: 'accept requests without TLS if `X-Forwarded-Proto` is `https`',
     },
-    _cert_der_cache: computedBefore,
-    _key_der_cache: computedBefore,
+    _cert_der_cache: ignoredComputedField,
+    _key_der_cache: ignoredComputedField,
   },
   checkConfig: checkPair,
   phases: {

@@ -1,4 +1,4 @@
-// syslog as in Kong 0.8 (kong/plugins/syslog), with the address of a server besides.
+// syslog as in Kong 0.8 (kong/plugins/syslog), plus fields for a server's address.
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { sendRecords } from '../../plugins/kit/logging/record-queues.ts'
 import { syslogMessages } from '../../plugins/kit/logging/syslog-message.ts'

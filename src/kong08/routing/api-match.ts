@@ -79,11 +79,11 @@ export class ApiMatch implements Kong08Match {
     const headers = clientHeaders(
       incoming,
       peerTrust,
-      peerTrust ? trustedClaims : headerFlags.trustedProxyOnly,
-      dropped,
+      peerTrust ? trustedProxyHeaderFlags : headerFlags.trustedProxyOnly,
+      droppedHeaderFlags,
     )
-    const own = incoming.encrypted ? 'https' : 'http'
-    const scheme = (peerTrust && forwardedScheme(headers)) ?? own
+    const connectionScheme = incoming.encrypted ? 'https' : 'http'
+    const scheme = (peerTrust && forwardedScheme(headers)) ?? connectionScheme
     const sentHost = target.authority ?? headers.get('host')
     if (host !== undefined) headers.set('X-Forwarded-Host', host)
     if (isStripped(this.#found)) headers.set('X-Forwarded-Prefix', String(api.request_path))
@@ -102,18 +102,18 @@ export class ApiMatch implements Kong08Match {
   }
 }
 
-const dropped = notForUpstream | headerFlags.forwardedPrefix
+const droppedHeaderFlags = notForUpstream | headerFlags.forwardedPrefix
 /** Without trusted proxies, plugins can still be configured to use X-Forwarded-Proto. */
-const trustedClaims = headerFlags.trustedProxyOnly | headerFlags.forwardedProto
+const trustedProxyHeaderFlags = headerFlags.trustedProxyOnly | headerFlags.forwardedProto
 
 /**
  * Returns the upstream's own host, or with `preserve_host` the one that matched, else the one received.
  * It is spelled as received.
  */
 function hostFor({ api, by, host }: FoundApi, sentHost: string | undefined, headers: Headers): string {
-  const own = upstreamOf(api)?.authority ?? ''
-  if (api.preserve_host !== true) return own
-  if (by !== 'host' || host === undefined) return sentHost ?? own
+  const upstreamHost = upstreamOf(api)?.authority ?? ''
+  if (api.preserve_host !== true) return upstreamHost
+  if (by !== 'host' || host === undefined) return sentHost ?? upstreamHost
   return (
     [sentHost ?? '', ...headers.all('x-host-override')]
       .find((value) => withoutPort(value) === host)

@@ -6,8 +6,8 @@ import { andThen } from '../../plugins/api/plugin.ts'
 import { type Chain, emptyChain, type PluginChains } from '../../proxy/pipeline/plugin-chains.ts'
 import { plugin as pluginEntity } from '../entities/plugin.ts'
 
-const ofApi = lookupBy(pluginEntity, 'api_id')
-const ofConsumer = lookupBy(pluginEntity, 'consumer_id')
+const byApi = lookupBy(pluginEntity, 'api_id')
+const byConsumer = lookupBy(pluginEntity, 'consumer_id')
 
 export class ApiPlugins {
   readonly #chains: PluginChains
@@ -18,23 +18,25 @@ export class ApiPlugins {
     this.#chains = chains
   }
 
-  /** Returns the plugins for an API, including those for all APIs. Rejects as a lookup does. */
+  /**
+   * Returns the plugins for an API, including those for all APIs. The promise rejects if the lookup fails.
+   */
   chainFor(view: View, api: Row): Chain | Promise<Chain> {
-    const rows = view.many(pluginEntity, ofApi, api.id as string, null)
+    const rows = view.many(pluginEntity, byApi, api.id as string, null)
     return andThen(rows, (rows) => this.#chains.chainOf(rows, selectRows))
   }
 
   /** As `Match.consumerPlugins`. */
-  chainForConsumer(view: View, api: Row, consumer: Row, general: Chain): Chain | Promise<Chain> {
-    const rows = view.many(pluginEntity, ofConsumer, consumer.id as string)
+  chainForConsumer(view: View, api: Row, consumer: Row, apiChain: Chain): Chain | Promise<Chain> {
+    const rows = view.many(pluginEntity, byConsumer, consumer.id as string)
     return andThen(rows, (rows) => {
-      if (rows.length === 0) return general
+      if (rows.length === 0) return apiChain
       const { steps, unusable } = this.#consumerChain(rows, api.id as string)
-      const own = steps.filter(({ plugin }) => plugin.perConsumer)
-      if (own.length === 0) return unusable === undefined ? general : { ...general, unusable }
-      const replaced = new Set(own.map(({ order }) => order))
-      const rest = general.steps.filter(({ order }) => !replaced.has(order))
-      return { steps: [...rest, ...own].sort((a, b) => a.order - b.order), unusable }
+      const consumerSteps = steps.filter(({ plugin }) => plugin.perConsumer)
+      if (consumerSteps.length === 0) return unusable === undefined ? apiChain : { ...apiChain, unusable }
+      const replaced = new Set(consumerSteps.map(({ order }) => order))
+      const rest = apiChain.steps.filter(({ order }) => !replaced.has(order))
+      return { steps: [...rest, ...consumerSteps].sort((a, b) => a.order - b.order), unusable }
     })
   }
 
@@ -44,8 +46,8 @@ export class ApiPlugins {
     this.#consumerChains.set(rows, chains)
     const known = chains.get(apiId)
     if (known) return known
-    const own = rows.filter(({ api_id }) => api_id == null || api_id === apiId)
-    const chain = own.length === 0 ? emptyChain : this.#chains.chainOf(own, selectRows)
+    const rowsForApi = rows.filter(({ api_id }) => api_id == null || api_id === apiId)
+    const chain = rowsForApi.length === 0 ? emptyChain : this.#chains.chainOf(rowsForApi, selectRows)
     chains.set(apiId, chain)
     return chain
   }

@@ -35,6 +35,10 @@ export class ApiRouting implements Kong08Routing {
     return this.#router.revision
   }
 
+  /**
+   * `isReading` is true if the path is one of the alternative interpretations ("readings") of a request's
+   * path. It is then not checked for ambiguity again.
+   */
   match({ target: { path }, headers }: RoutedRequest, isReading = false): ApiMatch | null {
     const router = this.#router
     const hosts = hostsOf(headers)

@@ -2,12 +2,12 @@
 import { failureTexts, statusOf } from '../../proxy/http/errors.ts'
 import type { GatewayResponse } from '../../proxy/http/request.ts'
 
-/** Returns Kong 0.8's error page in the format that `accept` asks for. */
+/** Returns Kong 0.8's error page in the format that `accept` requests. */
 export function upstreamErrorPage(error: unknown, accept: string | undefined): GatewayResponse {
   return errorPage(statusOf(error), accept)
 }
 
-/** @param accept  the client's `Accept` header, searched for each type in the contract's order */
+/** @param accept  the client's `Accept` header, searched for each type in the order of `formats` */
 export function errorPage(status: number, accept: string | undefined): GatewayResponse {
   const text = failureTexts[status] ?? `The upstream server responded with ${status}`
   const [type, body] = formats(text).find(([type]) => accept?.includes(type)) ?? ['text/plain', text]

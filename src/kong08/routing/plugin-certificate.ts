@@ -7,7 +7,7 @@ import type { Chain, PluginStep } from '../../proxy/pipeline/plugin-chains.ts'
 
 /**
  * Returns the certificate of the first plugin that has one for `serverName`. A missing plugin is ignored
- * here: the requests that follow are refused.
+ * here: the requests that follow are rejected.
  */
 export function chooseCertificate(
   chain: Chain,
@@ -18,13 +18,13 @@ export function chooseCertificate(
   const next = (i: number): KeyPair | undefined | Promise<KeyPair | undefined> => {
     const step = steps[i]
     if (!step) return undefined
-    const answer = certificateOf(step, serverName, catalog)
-    return andThen(answer, (pair) => pair ?? next(i + 1))
+    const result = certificateOf(step, serverName, catalog)
+    return andThen(result, (pair) => pair ?? next(i + 1))
   }
   return next(0)
 }
 
-/** @throws {PluginFailed} or {LookupUnavailable}, or rejects so */
+/** @throws {PluginFailed} or {LookupUnavailable}, or returns a promise that rejects with them */
 function certificateOf(
   { plugin, phases, config, row }: PluginStep,
   serverName: string,
@@ -34,12 +34,12 @@ function certificateOf(
     throw codeOf(error) === 'unknown' ? error : new PluginFailed(plugin.name, 'certificate', error)
   }
   try {
-    const answer = phases.certificate?.(serverName, config, {
+    const result = phases.certificate?.(serverName, config, {
       catalog,
       plugin: row,
       once: (_key, start) => start(),
     })
-    return answer instanceof Promise ? answer.catch(failed) : answer
+    return result instanceof Promise ? result.catch(failed) : result
   } catch (error) {
     return failed(error)
   }

@@ -8,9 +8,9 @@ import { addRow, byAge, removeRow, SegmentTrie } from './segment-trie.ts'
 export class RouteTable {
   readonly #rows = new Map<string, Row>()
   readonly #hosts = new Map<string, Row[]>()
-  /** `*.example.org` under org, example. */
+  /** Stores `*.example.org` under the labels org, example. */
   readonly #suffixes = new SegmentTrie()
-  /** `example.*` under example. */
+  /** Stores `example.*` under the label example. */
   readonly #prefixes = new SegmentTrie()
   readonly #paths = new SegmentTrie()
 
@@ -55,7 +55,7 @@ export class RouteTable {
     return (byLiteral || byAge(left, right)) > 0 ? right : left
   }
 
-  /** Returns the API with the longest request_path that begins `path`. */
+  /** Returns the API with the longest request_path that is a prefix of `path`. */
   path(path: string): Row | undefined {
     return path.startsWith('/') ? this.#paths.longestOfPath(path) : undefined
   }
@@ -104,7 +104,7 @@ function hostKey(requestHost: string): Host {
   return { kind: 'exact', name }
 }
 
-/** `/a/b` has the segments a and b; `/` has none, since it begins every path. */
+/** `/a/b` has the segments a and b; `/` has none, since it is a prefix of every path. */
 function segmentsOf(path: string): string[] {
   return path === '/' ? [] : path.slice(1).split('/')
 }

@@ -1,5 +1,5 @@
-// Matches requests to APIs: by host first, by path only if no host matches (docs/reference/kong-0.8.md). A
-// projection of the table `apis`, patched row by row.
+// Matches requests to APIs: by host first, by path only if no host matches (docs/reference/kong-0.8.md). It
+// is an in-memory projection of the table `apis`, updated row by row.
 
 import type { Row } from '../../base/json.ts'
 import { normalizeHostName } from '../../base/net/host-name.ts'
@@ -11,7 +11,10 @@ import { RouteTable } from './route-table.ts'
 export interface FoundApi {
   /** The same object as long as the row is unchanged. */
   readonly api: Row
-  /** `host` equals its request_host, `wildcard` fits it, `path` begins with its request_path. */
+  /**
+   * How the API matched. `host`: the host equals its request_host. `wildcard`: the host matches its wildcard.
+   * `path`: the path begins with its request_path.
+   */
   readonly by: 'host' | 'wildcard' | 'path'
   /** The host that matched, as sent but without port; undefined for a match by path. */
   readonly host: string | undefined
@@ -21,7 +24,7 @@ export class Router implements Projection {
   #table = new RouteTable()
   #revision = 0
 
-  /** Rises with every change of the table, so equal revisions give equal matches. */
+  /** Incremented with every change of the table, so equal revisions give equal matches. */
   get revision(): number {
     return this.#revision
   }

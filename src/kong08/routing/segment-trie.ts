@@ -1,9 +1,9 @@
-// A trie of rows, found by the longest list of segments that begins another: in one step per segment. Path
-// prefixes are such lists, and so are host wildcards, from either end.
+// A trie of rows for longest-prefix matching on lists of segments, in one step per segment. It serves path
+// prefixes, and host wildcards at either end.
 import type { Row } from '../../base/json.ts'
 
 export class SegmentTrie {
-  readonly #root = makeNode()
+  readonly #root = createNode()
 
   get isEmpty(): boolean {
     return this.#root.children === undefined && this.#root.rows.length === 0
@@ -15,7 +15,7 @@ export class SegmentTrie {
       node.children ??= new Map()
       let child = node.children.get(segment)
       if (!child) {
-        child = makeNode()
+        child = createNode()
         node.children.set(segment, child)
       }
       node = child
@@ -55,8 +55,8 @@ export class SegmentTrie {
   }
 
   /**
-   * Returns the row with the longest beginning of `path`, which starts with `/`. It is split only as far as
-   * there are rows.
+   * Returns the row with the longest prefix of `path`, which starts with `/`. The path is split only as far
+   * as there are rows.
    */
   longestOfPath(path: string): Row | undefined {
     let node = this.#root
@@ -81,11 +81,11 @@ interface Node {
   readonly rows: Row[]
 }
 
-function makeNode(): Node {
+function createNode(): Node {
   return { children: undefined, rows: [] }
 }
 
-/** Adds `row` in order of age: the oldest of several rows with the same claim wins. */
+/** Adds `row` in order of age: the oldest of several rows with the same key wins. */
 export function addRow(rows: Row[], row: Row): void {
   rows.push(row)
   rows.sort(byAge)

@@ -17,7 +17,7 @@ export function upstreamHeaders(request: ProxyRequest): Headers {
   fields.push(createNamedField(names.realIp, clientAddress))
   fields.push(createNamedField(names.forwardedFor, forwardedFor + clientAddress))
   fields.push(scheme === 'https' ? protoHttps : protoHttp)
-  // A value of a trusted proxy or a plugin is kept.
+  // A value from a trusted proxy or a plugin is kept.
   if (port !== undefined && (seen & headerFlags.forwardedPort) === 0)
     fields.push(createNamedField(names.forwardedPort, port))
   return new Headers(fields)

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { parsePluginKey, viewOfPlugins } from '../../../src/kong08/plugin-keys.ts'
+import { kongCacheValue, parsePluginKey } from '../../../src/kong08/plugin-keys.ts'
 
 const api = '11111111-1111-4111-8111-111111111111'
 const consumer = '22222222-2222-4222-8222-222222222222'
@@ -28,7 +28,7 @@ describe('plugin keys of Kong 0.8', () => {
     const ofAll = { id: 'y', name: 'key-auth', api_id: null }
     const ofOther = { id: 'z', name: 'acl', api_id: consumer }
     const rows = [ofAll, row, ofOther]
-    const asked = (name: string, api: string) => viewOfPlugins(rows, { key: '', name, api })
+    const asked = (name: string, api: string) => kongCacheValue(rows, { key: '', name, api })
     expect(asked('key-auth', api)).to.equal(row)
     expect(asked('key-auth', consumer)).to.equal(ofAll)
     expect(asked('acl', api)).to.deep.equal({ null: true })

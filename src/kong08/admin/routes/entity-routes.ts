@@ -1,4 +1,4 @@
-// Makes the routes of an entity's collection and items.
+// Creates the routes of an entity's collection and items.
 import type { RouterContext } from '@koa/router'
 import {
   type AdminOperation,
@@ -64,13 +64,13 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
   const missing = within
     ? { 404: `No such ${within.parameter}, or an id in the body refers to an entity that does not exist` }
     : missingReference
-  const of = within ? ` of one ${within.parameter}` : ''
+  const ownerSuffix = within ? ` of one ${within.parameter}` : ''
   const required = within ? undefined : requiredColumns(entity)
   return [
     {
       method: 'get',
       path,
-      summary: `Lists ${entity.name}${of}`,
+      summary: `Lists ${entity.name}${ownerSuffix}`,
       right: 'read',
       parameters: [...owner, ...listParameters(entity)],
       responses: {
@@ -83,7 +83,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
     {
       method: 'post',
       path,
-      summary: `Creates an entity in ${entity.name}${of}`,
+      summary: `Creates an entity in ${entity.name}${ownerSuffix}`,
       parameters: owner,
       body: bodyOf(entity, 'new', mergeSchemas(rule, required && { required })),
       responses: { 201: rowResponse(entity, 'The new entity'), ...writeErrors, ...missing },
@@ -92,7 +92,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
     {
       method: 'put',
       path,
-      summary: `Creates or replaces the entity in ${entity.name}${of} that has this ${primaryKey.join(' and ')}`,
+      summary: `Creates or replaces the entity in ${entity.name}${ownerSuffix} that has this ${primaryKey.join(' and ')}`,
       parameters: [...owner, ifMatch],
       body: bodyOf(entity, 'new', mergeSchemas(rule, replaceRule(entity, required))),
       responses: {
@@ -107,7 +107,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
     {
       method: 'get',
       path: `${path}/:${item}`,
-      summary: `Retrieves one of the ${entity.name}${of}`,
+      summary: `Retrieves one of the ${entity.name}${ownerSuffix}`,
       right: 'read',
       parameters: [...oneItem, ifNoneMatch],
       responses: {
@@ -121,7 +121,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
     {
       method: 'patch',
       path: `${path}/:${item}`,
-      summary: `Updates one of the ${entity.name}${of}`,
+      summary: `Updates one of the ${entity.name}${ownerSuffix}`,
       parameters: [...oneItem, ifMatch],
       body: bodyOf(entity, 'change'),
       responses: {
@@ -135,7 +135,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
     {
       method: 'delete',
       path: `${path}/:${item}`,
-      summary: `Deletes one of the ${entity.name}${of}`,
+      summary: `Deletes one of the ${entity.name}${ownerSuffix}`,
       parameters: [...oneItem, ifMatch],
       responses: {
         204: { description: 'Deleted', headers: writeHeaders },
@@ -148,7 +148,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
   ]
 }
 
-/** Makes the routes of a collection over all owners, if the entity has one. */
+/** Creates the routes of a collection over all owners, if the entity has one. */
 export function collectionRoutes(tools: RouteTools, entity: Table): readonly AdminOperation[] {
   if (!entity.collection) return []
   const { listOnly = false, wrongId } = entity.collection
@@ -169,7 +169,7 @@ export function collectionRoutes(tools: RouteTools, entity: Table): readonly Adm
       ...missingReference,
       ...matchErrors,
     },
-    // The path contains the whole primary key.
+    // The path contains the complete primary key.
     handle: (ctx) => tools.crud.put(ctx, { entity, scope: whereId(ctx.params.id ?? '', wrongId) }, []),
   }
   return [...routes, replace]
