@@ -2,7 +2,7 @@ import { systemClock } from '../src/base/clock.ts'
 import { describeError, TroopError } from '../src/base/errors.ts'
 import { printManualLinks } from '../src/cli/manual-links.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
-import { certificateFaults, certificateWarnings } from '../src/node/host/certificate-checks.ts'
+import { certificateErrors, certificateWarnings } from '../src/node/host/certificate-checks.ts'
 import {
   type Config,
   type LoadedConfig,
@@ -69,7 +69,7 @@ export class Check extends TroopCommand {
 async function checkFiles(loaded: LoadedConfig): Promise<LoadedConfig> {
   const { config, path, warnings } = loaded
   const plugins = await checkPlugins(config, path)
-  const faults = [...(await certificateFaults(config)), ...plugins.faults]
+  const faults = [...(await certificateErrors(config)), ...plugins.faults]
   if (faults.length > 0) throw new ConfigurationInvalid(faults)
   return {
     ...loaded,

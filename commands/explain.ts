@@ -93,7 +93,7 @@ export class Explain extends TroopCommand {
   async #askNode(path: string | undefined, question: RequestToExplain): Promise<Answer> {
     const loaded = await loadForRunningNode({ path })
     const node = await this.findAnyNode(loaded)
-    const told = await node.ask((client) => client.explain(question))
+    const told = await node.withConnection((client) => client.explain(question))
     return { told, admin: await adminOf(node, loaded.config).catch(() => undefined) }
   }
 }

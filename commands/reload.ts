@@ -13,7 +13,12 @@ export class Reload extends TroopCommand {
     const loaded = await this.loadConfiguration(flags.config)
     this.printNotices(loaded)
     const node = await this.findNode(loaded)
-    const { applied, restart, plugins = [], path = loaded.path } = await node.ask((client) => client.reload())
+    const {
+      applied,
+      restart,
+      plugins = [],
+      path = loaded.path,
+    } = await node.withConnection((client) => client.reload())
     if (path && path !== loaded.path)
       this.printer.line('warn', `the node reloaded ${path}, the file it was started with`)
     else if (!path && loaded.path)

@@ -35,7 +35,7 @@ export class Restart extends TroopCommand {
       const uid = await becomeNodeUser(node.workingDir)
       if (uid !== undefined) this.printer.line('info', `Restarting as the node's user (uid ${uid})`)
       // A node that hangs is restarted, too.
-      const status = await node.ask((client) => client.status()).catch(() => undefined)
+      const status = await node.withConnection((client) => client.status()).catch(() => undefined)
       Object.assign(process.env, { ...status?.variables, ...process.env })
       loaded = await loadConfig({ path: loaded.path })
       if (await this.#refuseFiles(loaded)) return
@@ -58,7 +58,7 @@ export class Restart extends TroopCommand {
     try {
       // Versions up to 0.2.0 do not know the question.
       await requireRestartable(loaded, activeKey, () =>
-        node.ask((client) => client.wouldPause()).catch(() => false),
+        node.withConnection((client) => client.wouldPause()).catch(() => false),
       )
       return false
     } catch (error) {

@@ -3,8 +3,8 @@ import { Flags } from '@oclif/core'
 import { codeOf, describeError, TroopError } from '../src/base/errors.ts'
 import { timeoutFlag } from '../src/cli/timeout-flag.ts'
 import { configFlag, TroopCommand } from '../src/cli/troop-command.ts'
-import { startTimeoutMs, tellLauncher } from '../src/node/host/background-launch.ts'
-import { FilesRefused, PortTaken, type StartFaults } from '../src/node/host/errors.ts'
+import { notifyLauncher, startTimeoutMs } from '../src/node/host/background-launch.ts'
+import { FilesRefused, PortTaken, type StartFailureDetails } from '../src/node/host/errors.ts'
 import { NodeClient } from '../src/node/host/node-client.ts'
 import type { RunningNode, RunningNode as StartedNode } from '../src/node/node.ts'
 import type { NodeOptions } from '../src/node/steps/host.ts'
@@ -81,7 +81,7 @@ export class Start extends TroopCommand {
   async #runLaunched(configPath: string | undefined): Promise<void> {
     try {
       const { config, path } = await this.loadConfiguration(configPath)
-      const report = (line: string) => void tellLauncher({ kind: 'progress', line })
+      const report = (line: string) => void notifyLauncher({ kind: 'progress', line })
       const node = await startNode({
         config,
         configPath: path,
@@ -89,14 +89,14 @@ export class Start extends TroopCommand {
         report,
         foreground: false,
       })
-      await tellLauncher({ kind: 'serving' })
+      await notifyLauncher({ kind: 'serving' })
       if (process.connected) process.disconnect()
       await ended(node)
     } catch (error) {
       const hint = error instanceof TroopError ? error.hint : undefined
       const isListed = error instanceof PortTaken || error instanceof FilesRefused
-      const { ports, errors }: StartFaults = isListed ? error : {}
-      await tellLauncher({ kind: 'failed', message: describeError(error), hint, ports, errors })
+      const { ports, errors }: StartFailureDetails = isListed ? error : {}
+      await notifyLauncher({ kind: 'failed', message: describeError(error), hint, ports, errors })
       throw error
     }
   }
@@ -115,7 +115,7 @@ function takeEnvironment(): NodeJS.ProcessEnv {
 /** A thread that blocks in a system call would keep the process alive. */
 async function ended(node: StartedNode): Promise<void> {
   await node.stopped
-  if (node.isHeldUp) process.kill(process.pid, 'SIGKILL')
+  if (node.hasHangingThreads) process.kill(process.pid, 'SIGKILL')
 }
 
 /** A start in the background runs no node itself, so the node's code is loaded only here. */

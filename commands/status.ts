@@ -87,7 +87,7 @@ async function stateOf(node: NodeClient | undefined): Promise<State> {
   const { pid } = node
   let status: NodeStatus
   try {
-    status = await node.ask((client) => client.status({ triesLogin: true, comparesAccess: true }))
+    status = await node.withConnection((client) => client.status({ triesLogin: true, comparesAccess: true }))
   } catch (error) {
     // The node may be healthy, but this user has no access.
     if (codeOf(error) === 'control-refused') throw error

@@ -29,7 +29,7 @@ export class ClusterForceLeave extends TroopCommand {
     const { name } = args
     if (!name === !flags.failed) this.error('Expected either a node name or --failed')
     const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
-    await node.ask((client) =>
+    await node.withConnection((client) =>
       name ? this.#removeOne(client, name, flags.prune) : this.#removeFailed(client, flags.prune),
     )
   }

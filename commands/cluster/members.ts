@@ -37,12 +37,12 @@ export class ClusterMembers extends TroopCommand {
     const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
     const wanted = flags.status === 'active' ? 'alive' : flags.status
     if (flags.watch) {
-      await node.ask((client) => untilInterrupted((signal) => this.#watch(client, wanted, signal)))
+      await node.withConnection((client) => untilInterrupted((signal) => this.#watch(client, wanted, signal)))
       // Moves past the `^C` that the terminal prints.
       if (process.stdout.isTTY) this.output.plain('')
       return
     }
-    const { members } = await node.ask((client) => client.positions())
+    const { members } = await node.withConnection((client) => client.positions())
     const listed = inState(members, wanted)
     if (flags['exit-code'] && members.some(({ status }) => status !== 'alive' && status !== 'left'))
       process.exitCode = notAliveCode

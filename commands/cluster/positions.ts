@@ -14,7 +14,7 @@ export class ClusterPositions extends TroopCommand {
     const { flags } = await this.parse(ClusterPositions)
     this.printToStderr()
     const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
-    const positions = await node.ask((client) => client.positions())
+    const positions = await node.withConnection((client) => client.positions())
     if (flags.json) this.printJson(positions)
     else this.printLines(positionLines(positions))
   }

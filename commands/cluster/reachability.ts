@@ -14,7 +14,7 @@ export class ClusterReachability extends TroopCommand {
     const { flags } = await this.parse(ClusterReachability)
     if (flags.json) this.printToStderr()
     const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
-    const reaches = await node.ask((client) => client.reachability())
+    const reaches = await node.withConnection((client) => client.reachability())
     const broken = brokenLinks(reaches)
     process.exitCode = broken.length === 0 ? 0 : 1
     if (flags.json) return this.printJson(reaches)

@@ -12,7 +12,7 @@ export class ClusterRotateKey extends TroopCommand {
     const { flags } = await this.parse(ClusterRotateKey)
     if (flags.json) this.printToStderr()
     const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
-    const { confirmed, lagging } = await node.ask((client) => client.rotateKey())
+    const { confirmed, lagging } = await node.withConnection((client) => client.rotateKey())
     process.exitCode = lagging.length === 0 ? 0 : 1
     if (flags.json) return this.printJson({ confirmed, lagging })
 

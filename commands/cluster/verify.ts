@@ -29,7 +29,7 @@ export class ClusterVerify extends TroopCommand {
     const { flags } = await this.parse(ClusterVerify)
     if (flags.json) this.printToStderr()
     const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
-    const audits = await node.ask(async (client) => {
+    const audits = await node.withConnection(async (client) => {
       const verdictOf = await compareWithProgress(client, flags.timeout)
       const reports = [...(await compareCaches(client.verify, flags.timeout))]
       return Object.fromEntries(

@@ -26,8 +26,8 @@ export class PluginCreate extends TroopCommand {
 
   override async run(): Promise<void> {
     const { args, flags } = await this.parse(PluginCreate)
-    const { isFreeForRoutes, nameFault } = await import('../../src/node/host/plugins.ts')
-    const fault = nameFault(args.name)
+    const { isFreeForRoutes, validatePluginName } = await import('../../src/node/host/plugins.ts')
+    const fault = validatePluginName(args.name)
     if (fault !== undefined) throw new NameRefused(args.name, fault)
     const folder = resolve(this.callerDir, flags.directory, args.name)
     const isForRoutes = isFreeForRoutes(args.name)

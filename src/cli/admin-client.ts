@@ -60,7 +60,7 @@ function hintForVariable(token: string | undefined): string {
 
 /** @throws {AdminFailed} if the node has no such listener, {NeedsPostgres} on a data plane */
 export async function adminOf(node: NodeClient, config: Config): Promise<AdminAccess> {
-  const { listeners, link } = await node.ask((client) => client.status())
+  const { listeners, link } = await node.withConnection((client) => client.status())
   if (link) throw new NeedsPostgres()
   const address = listeners.admin_listen
   if (!address) throw new AdminFailed('admin_listen', 'this node is not listening on it')

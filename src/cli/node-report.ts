@@ -11,7 +11,7 @@ import { describeCopy, describeDatastore, describeFreshness } from './copy-words
 import { pairLines } from './table.ts'
 
 export async function viewNode(node: NodeClient): Promise<NodeView> {
-  return node.ask(async (client) => {
+  return node.withConnection(async (client) => {
     const status = await client.status()
     return { status, cluster: await (status.link ? client.ownPosition() : client.positions()) }
   })

@@ -15,7 +15,7 @@ import {
 } from '../datastore/postgres/migrate.ts'
 import { importIfDue, isImportDue, reportKongTables } from '../features/kong-import/kong-tables.ts'
 import {
-  agreeToDatastore,
+  approveDatastore,
   migrateDatastore,
   migrationModules,
   openPostgres,
@@ -46,7 +46,7 @@ export interface DatastoreSchema {
   importIfDue(report: (line: string) => void): Promise<unknown>
   /** Says how to bring Kong's configuration over, unless the first start will do that. */
   reportKongTables(report: (line: string) => void): Promise<void>
-  /** See `agreeToDatastore`. */
+  /** See `approveDatastore`. */
   agree(): Promise<void>
   /**
    * Gives a new datastore its cluster id and secret, as the start of a node does. Running nodes create
@@ -92,9 +92,9 @@ export async function withSchema<T>(
       reportKongTables: async (report) => {
         if (!(await isImportDue(database, config))) await reportKongTables(database, { services, report })
       },
-      agree: () => agreeToDatastore(database),
+      agree: () => approveDatastore(database),
       foundCluster: async () => {
-        const { openCopyDetector } = await import('../node/host/claim-file.ts')
+        const { openCopyDetector } = await import('../node/host/cluster-marker-file.ts')
         await openCopyDetector(config, database, datastore.description, services).separateCopy()
       },
       index: async (report) => {

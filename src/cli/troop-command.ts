@@ -189,7 +189,7 @@ export abstract class TroopCommand extends Command {
 
   /** Stops a node, and prints each step. */
   protected async endNode(node: NodeClient, how: 'quit' | 'stop', timeoutMs: number): Promise<void> {
-    await node.end(how, timeoutMs, (line) => this.printer.line('warn', line))
+    await node.shutDown(how, timeoutMs, (line) => this.printer.line('warn', line))
     this.printer.line('ok', 'Stopped')
   }
 

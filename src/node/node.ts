@@ -5,7 +5,7 @@
 import { systemClock } from '../base/clock.ts'
 import { MemoryRelease } from '../base/threads/memory-release.ts'
 import { trimRegularly } from './host/memory-watch.ts'
-import { pageUrl } from './listeners/admin-apis.ts'
+import { adminUiUrl } from './listeners/admin-apis.ts'
 import { openAdmin } from './steps/admin.ts'
 import { createAgent } from './steps/agent.ts'
 import { openControl } from './steps/control.ts'
@@ -14,7 +14,7 @@ import type { FeatureList } from './steps/feature.ts'
 import { createFeatures } from './steps/features.ts'
 import { type NodeOptions, openHost } from './steps/host.ts'
 import { joinCluster } from './steps/joining.ts'
-import { NodeLife } from './steps/node-life.ts'
+import { NodeLifecycle } from './steps/node-lifecycle.ts'
 import { readListenerSetup } from './steps/node-setup.ts'
 import { openProxy } from './steps/proxy.ts'
 import { statusSourcesOf } from './steps/readiness.ts'
@@ -31,8 +31,8 @@ export interface RunningNode {
   /** Rejects if a resource could not be released. */
   readonly stopped: Promise<void>
   /** True if a thread that can't be terminated keeps the process alive after `stopped`. */
-  readonly isHeldUp: boolean
-  /** `stop` cuts open requests after a short grace period, `quit` drains and waits for them. */
+  readonly hasHangingThreads: boolean
+  /** `stop` aborts open requests after a short grace period, `quit` drains and waits for them. */
   stop(how: 'stop' | 'quit'): void
 }
 
@@ -41,39 +41,39 @@ export interface RunningNode {
  * @throws the reason why it could not start, after releasing everything
  */
 export async function startNode(options: NodeOptions, features: FeatureList): Promise<RunningNode> {
-  const life = new NodeLife()
-  const node = await runSteps(options, features, life).catch(async (error) => {
-    await life.abandon()
+  const lifecycle = new NodeLifecycle()
+  const node = await runSteps(options, features, lifecycle).catch(async (error) => {
+    await lifecycle.abandon()
     throw error
   })
   const { workers, listeners, version } = node
-  node.later.reloader = new Reloader(node)
-  life.begin({ shutDown: (how) => shutDown(node, how), cutRequests: () => void workers.stop() })
+  node.laterParts.reloader = new Reloader(node)
+  lifecycle.begin({ shutDown: (how) => shutDown(node, how), abortRequests: () => void workers.stop() })
   node.services.logger.scope('node').info('started', { version, listeners: listeners.bound })
   // The person who starts a node is on its machine.
-  const page = pageUrl(listeners.bound, '127.0.0.1:7946')
+  const page = adminUiUrl(listeners.bound, '127.0.0.1:7946')
   if (page) options.report(`The Admin UI is at ${page}. "troop config apply kong.yml" applies a file`)
   new MemoryRelease({ clock: systemClock })
   trimRegularly(systemClock)
   return {
     listeners: listeners.bound,
     datastore: node.datastore.description,
-    stopped: life.stopped,
-    get isHeldUp() {
+    stopped: lifecycle.stopped,
+    get hasHangingThreads() {
       return workers.state.hanging > 0
     },
-    stop: (how) => life.stop(how),
+    stop: (how) => lifecycle.stop(how),
   }
 }
 
-async function runSteps(options: NodeOptions, features: FeatureList, life: NodeLife) {
-  const step = <T>(work: Promise<T>) => life.unlessInterrupted(work)
-  const host = await openHost(options, life)
+async function runSteps(options: NodeOptions, features: FeatureList, lifecycle: NodeLifecycle) {
+  const step = <T>(work: Promise<T>) => lifecycle.unlessInterrupted(work)
+  const host = await openHost(options, lifecycle)
   const setup = await readListenerSetup(options.config, host)
   const withStatus = await step(openStatusListener(host, setup))
   const withDatastore = await step(openDatastore(withStatus))
   const withAgent = await step(createAgent(withDatastore))
-  // The workers receive the whole tables while the agent loads them.
+  // The workers receive the preloaded tables while the agent loads them.
   const withWorkers = await step(launchWorkers(withAgent))
   const node = createFeatures(withWorkers, features)
   await step(joinCluster(node))
@@ -81,7 +81,7 @@ async function runSteps(options: NodeOptions, features: FeatureList, life: NodeL
   await step(openProxy(node))
   node.statusListener.serve(statusSourcesOf(node))
   const { database, links } = node.datastore
-  if (links) await step((await import('./steps/carrier.ts')).openCarrier(node))
+  if (links) await step((await import('./steps/control-plane.ts')).openControlPlane(node))
   for (const part of node.features.parts) part.onProxyOpen?.()
   if (database) await step(openAdmin(node, database))
   // Commands reach a node that serves. Only a node that has to wait for Postgres has opened this port

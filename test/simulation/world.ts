@@ -219,12 +219,12 @@ export class World {
         this.marks.note(transactions > 1 ? 'push: shared' : 'push: single')
         this.oracle.acknowledged(node, stamp)
       },
-      onWaiting: ({ error, obstacle, isCatchingUp }) => {
-        if (obstacle === undefined) return
+      onWaiting: ({ error, blocker, isCatchingUp }) => {
+        if (blocker === undefined) return
         // A node that has resumed may learn from the log or from others that its life is over, and must then
         // wait.
-        if (!isCatchingUp) this.oracle.restores.checkRefusedStart(node, error, obstacle)
-        trace.say(label, 'waits', { obstacle })
+        if (!isCatchingUp) this.oracle.restores.checkRefusedStart(node, error, blocker)
+        trace.say(label, 'waits', { obstacle: blocker })
         this.marks.note(isCatchingUp ? 'start: waited for other nodes' : 'start: refused by the copy')
       },
       copyWatcher: {

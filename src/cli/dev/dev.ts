@@ -366,7 +366,7 @@ class Dev {
       try {
         const client = await NodeClient.find(node.dir.path)
         if (!client) continue
-        const { plugins = [] } = await client.ask((control) => control.reload())
+        const { plugins = [] } = await client.withConnection((control) => control.reload())
         for (const name of plugins) changed.add(name)
         done.push(node.number)
       } catch (error) {

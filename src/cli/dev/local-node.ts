@@ -110,14 +110,14 @@ export class LocalNode {
   async positions(): Promise<readonly MemberPosition[]> {
     const client = await NodeClient.find(this.dir.path)
     if (!client) return []
-    const answer = client.ask((control) => control.positions())
+    const answer = client.withConnection((control) => control.positions())
     return (await withTimeout(systemClock, answerLimitMs, answer, () => new Error('no response'))).members
   }
 
   /** Takes a node off the list of members. Resolves to false if this node does not run or answer. */
   async prune(name: string): Promise<boolean> {
     const client = await NodeClient.find(this.dir.path)
-    const pruning = client?.ask((control) => control.forceLeave({ name, prune: true }))
+    const pruning = client?.withConnection((control) => control.forceLeave({ name, prune: true }))
     return (await pruning?.catch(() => undefined)) !== undefined
   }
 
@@ -132,7 +132,7 @@ export class LocalNode {
 /** Ends the node that uses this directory. Resolves to false if none runs. */
 export async function stopNode(workingDir: string): Promise<boolean> {
   const node = await NodeClient.find(workingDir)
-  await node?.end('stop', stopLimitMs, () => undefined)
+  await node?.shutDown('stop', stopLimitMs, () => undefined)
   return node !== undefined
 }
 

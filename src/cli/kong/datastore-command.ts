@@ -14,7 +14,7 @@ export abstract class DatastoreCommand extends TroopCommand {
    */
   protected async withDatastore<T>(use: (schema: DatastoreSchema, config: Config) => Promise<T>): Promise<T> {
     const node = await NodeClient.findHere((await loadConfig()).config.working_dir)
-    const status = await node?.ask((client) => client.status())
+    const status = await node?.withConnection((client) => client.status())
     Object.assign(process.env, { ...status?.variables, ...process.env })
     const loaded = await loadConfig()
     const { withSchema } = await import('../schema.ts')

@@ -5,7 +5,7 @@ import type { RouteContext } from '../../admin/kong3/admin.ts'
 import { reserved } from '../../admin/kong3/routes/plugin-routes.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import { pageUrl } from '../../node/listeners/admin-apis.ts'
+import { adminUiUrl } from '../../node/listeners/admin-apis.ts'
 import type { FeatureNode } from '../../node/steps/feature.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { databaseOf } from '../../node/steps/node-datastore.ts'
@@ -17,7 +17,7 @@ import { activityAnswers, NodeActivity } from './node-activity.ts'
 import { activityRoutes } from './routes.ts'
 
 export const activity = defineFeature((node) => {
-  const { setup, services, life, agent, datastore } = node
+  const { setup, services, lifecycle, agent, datastore } = node
   /** Undefined while the node starts; it then counts as not answering. */
   let own: NodeActivity | undefined
   const view = new ClusterActivity({
@@ -34,7 +34,7 @@ export const activity = defineFeature((node) => {
     routes,
     kong08Routes: routes,
     start() {
-      own = life.resources.use('activity', createOwn(node))
+      own = lifecycle.resources.use('activity', createOwn(node))
       own.start()
     },
   }
@@ -51,7 +51,7 @@ function createOwn(node: FeatureNode): NodeActivity {
     arrivals: () => cluster.arrivals.all,
     problems: () => features.named('problems').all().slice(0, problemsMax),
     addresses: () => ({
-      adminUrl: pageUrl(listeners.bound, cluster.registration.address),
+      adminUrl: adminUiUrl(listeners.bound, cluster.registration.address),
       proxyPort: workers.portFor('http') ?? 0,
     }),
   })

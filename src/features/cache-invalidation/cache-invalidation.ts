@@ -21,7 +21,7 @@ export const cacheInvalidation = defineFeature(createInvalidation, [
   ),
 ])
 
-function createInvalidation({ agent: { cluster }, workers, datastore, services, life }: FeatureNode) {
+function createInvalidation({ agent: { cluster }, workers, datastore, services, lifecycle }: FeatureNode) {
   const { clock, random } = services
   const invalidator = new ClusterInvalidator({ cache: workers.responseCache, id: random.uuid(), clock })
   const { links, uplink, sendInvalidations } = datastore
@@ -37,7 +37,7 @@ function createInvalidation({ agent: { cluster }, workers, datastore, services, 
   return {
     invalidator,
     answers: invalidator.answers,
-    start: () => life.resources.use('cache invalidation', invalidator),
+    start: () => lifecycle.resources.use('cache invalidation', invalidator),
   }
 }
 

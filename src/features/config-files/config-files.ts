@@ -13,7 +13,7 @@ import { FileApplier } from './file-applier.ts'
 import { JobMemory } from './job-memory.ts'
 
 export const configFiles = defineFeature((node) => {
-  const { options, setup, life, agent, waitingRoom } = node
+  const { options, setup, lifecycle, agent, startupWait } = node
   const { abilities } = node.features.named('abilities')
   const onFailure = (error: unknown) => databaseOf(node.datastore).gate.noteFailedWrite(error)
   const memory = new JobMemory(node.memory, node.services.clock)
@@ -23,16 +23,16 @@ export const configFiles = defineFeature((node) => {
     processes,
     runApart: processes.run,
     async start() {
-      life.resources.use('configuration processes', processes)
+      lifecycle.resources.use('configuration processes', processes)
       const names = appliedNames(setup.config)
       if (names.length === 0) return
-      applier = life.resources.use('files', createApplier(node, processes))
+      applier = lifecycle.resources.use('files', createApplier(node, processes))
       // A node that has started from its copy applies them when Postgres returns.
       if (agent.copyState.resumedMs !== undefined) return
       options.report(`Applying ${names.join(' and ')}`)
-      const wait = (error: unknown) => waitingRoom.wait({ error, obstacle: undefined, isCatchingUp: false })
+      const wait = (error: unknown) => startupWait.wait({ error, blocker: undefined, isCatchingUp: false })
       for (const omission of await applier.start(wait)) options.report(omission)
-      waitingRoom.endWait()
+      startupWait.endWait()
     },
     onDatastoreReturned: () => applier?.follow(),
     reload: () => void applier?.retry(),

@@ -20,7 +20,7 @@ export const keyring = defineFeature(createKeyring, [
   },
 ])
 
-function createKeyring({ setup, services, life, agent, datastore, features }: FeatureNode) {
+function createKeyring({ setup, services, lifecycle, agent, datastore, features }: FeatureNode) {
   const { keyring: keys, database } = datastore
   const plugins = () => setup.plugins
   const operator =
@@ -47,6 +47,6 @@ function createKeyring({ setup, services, life, agent, datastore, features }: Fe
     routes: (admin: RouteContext) => (operator ? keyringRoutes(operator, admin) : []),
     problems: () => found.problems,
     status: async () => (keys.active ? { activeKey: keys.active.id } : {}),
-    start: () => life.resources.use('problems of the keyring', found).start(),
+    start: () => lifecycle.resources.use('problems of the keyring', found).start(),
   }
 }

@@ -5,7 +5,7 @@ import type { FeaturePart } from '../../node/steps/feature-part.ts'
 import { importIfDue, reportKongTables } from './kong-tables.ts'
 import { KongWatcher } from './kong-watcher.ts'
 
-export const kongImport = defineFeature(({ options, setup, services, life, datastore }): FeaturePart => {
+export const kongImport = defineFeature(({ options, setup, services, lifecycle, datastore }): FeaturePart => {
   const { database } = datastore
   if (!database) return {}
   const watcher = new KongWatcher({ database, config: setup.config, plugins: () => setup.plugins, services })
@@ -15,12 +15,12 @@ export const kongImport = defineFeature(({ options, setup, services, life, datas
         plugins: setup.plugins,
         services,
         report: options.report,
-        signal: life.interruption,
+        signal: lifecycle.interruption,
       }
       watcher.setWarning(await importIfDue(database, setup.config, importing))
       await reportKongTables(database, importing)
     },
-    start: () => life.resources.use('kong watcher', watcher.loop).start(),
+    start: () => lifecycle.resources.use('kong watcher', watcher.loop).start(),
     problems: () => watcher.problems,
   }
 })

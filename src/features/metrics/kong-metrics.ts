@@ -67,7 +67,7 @@ export const kongMetrics: FamilyGroup = {
         'Number of times the prometheus plugin recorded a value under `other` because there were more ' +
         'than 10,000 series.',
       labels: [],
-      read: ({ series }) => [{ labels: {}, value: series.summed }],
+      read: ({ series }) => [{ labels: {}, value: series.overflowCount }],
     },
     {
       name: 'kong_node_info',

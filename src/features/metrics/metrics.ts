@@ -21,7 +21,7 @@ import type { Family, HeapUse, MetricsSnapshot, Series, TargetState } from './me
 import { pluginFamilies } from './plugin-families.ts'
 
 export const metrics = defineFeature((node) => {
-  const { workers, life, setup, services } = node
+  const { workers, lifecycle, setup, services } = node
   const series = new SeriesTable(services.clock)
   const ownDelay = new Histogram(loopDelayBoundsMs)
   return {
@@ -39,7 +39,7 @@ export const metrics = defineFeature((node) => {
       const snapshot = { ...readNode(node), heaps, series, loopDelay }
       return exposition(snapshot, [...ofFeatures, ...pluginFamilies(setup.plugins)])
     },
-    onProxyOpen: () => life.resources.use('metrics', new LoopDelay(services.clock, ownDelay)).start(),
+    onProxyOpen: () => lifecycle.resources.use('metrics', new LoopDelay(services.clock, ownDelay)).start(),
   }
 })
 
@@ -61,7 +61,7 @@ function readNode(node: FeatureNode): Omit<MetricsSnapshot, 'heaps' | 'series' |
   return {
     version: node.version,
     name: cluster.name,
-    uptimeMs: node.services.clock.monotonic() - node.life.startedAtMs,
+    uptimeMs: node.services.clock.monotonic() - node.lifecycle.startedAtMs,
     proxy: workers.counters(),
     subjects: workers.subjectCounts(),
     targetLookups: node.resolver.counters,
@@ -69,7 +69,7 @@ function readNode(node: FeatureNode): Omit<MetricsSnapshot, 'heaps' | 'series' |
     hasStreamListener: workers.streamListeners.length > 0,
     closedRows: monitor.problems.filter(({ closes }) => closes).length,
     certificates: monitor.certificates.slice(0, certificatesMax),
-    linkCertificateEndsAtMs: config.role === 'data_plane' ? node.linkCertificates?.endsAtMs : undefined,
+    linkCertificateEndsAtMs: config.role === 'data_plane' ? node.linkCertificates?.expiresAtMs : undefined,
     plugins: pluginCountsOf(workers.pluginCounters(), node.pluginCounters),
     permits: node.permits.counts,
     droppedLines: node.logs.dropped,

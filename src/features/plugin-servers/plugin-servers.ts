@@ -20,7 +20,7 @@ export const pluginServers = defineFeature(createPluginServers, [
   },
 ])
 
-function createPluginServers({ setup, services, life }: FeatureNode) {
+function createPluginServers({ setup, services, lifecycle }: FeatureNode) {
   let set: ServerSet | undefined
   const running = () => set?.running ?? []
   const down = () => running().filter(({ failure }) => failure !== undefined)
@@ -45,7 +45,7 @@ function createPluginServers({ setup, services, life }: FeatureNode) {
     ),
     problems: () => down().map(problemOf),
     async start() {
-      life.resources.defer('plugin servers', () => set?.stop())
+      lifecycle.resources.defer('plugin servers', () => set?.stop())
       // A server that does not answer closes only its own routes, so the node starts in any case.
       await prepare(setup.plugins)
       set?.commit()

@@ -24,7 +24,7 @@ export const plugins = defineFeature(createPlugins, [
 ])
 
 function createPlugins(node: FeatureNode) {
-  const { setup, services, life, agent, workers, datastore } = node
+  const { setup, services, lifecycle, agent, workers, datastore } = node
   const hosts = new PluginHosts({
     ...services,
     cluster: agent.cluster,
@@ -52,7 +52,7 @@ function createPlugins(node: FeatureNode) {
     answers: pluginAnswers(hosts),
     problems: () => jobs?.problems ?? [],
     // A job can make another server call the proxy's ports.
-    onProxyOpen: () => jobs && life.resources.use('jobs of plugins', jobs).start(),
+    onProxyOpen: () => jobs && lifecycle.resources.use('jobs of plugins', jobs).start(),
     reload: () => jobs?.reload(),
     onVaultFilesChanged: () => jobs?.onVaultFilesChanged(),
   }

@@ -53,7 +53,7 @@ export const problems = defineFeature(createProblems, [
 ])
 
 function createProblems(node: FeatureNode) {
-  const { options, setup, life, agent, datastore } = node
+  const { options, setup, lifecycle, agent, datastore } = node
   const { clock, logger } = node.services
   const expected = createExpected(node)
   const idlePlugins = new IdlePlugins({
@@ -98,14 +98,18 @@ function createProblems(node: FeatureNode) {
       ...problemsOfNode(node),
     ],
     async start() {
-      const firstRead = life.resources.use('expected configuration', expected).start()
-      const droppedRead = life.resources.use('dropped data planes', dropped).start()
+      const firstRead = lifecycle.resources.use('expected configuration', expected).start()
+      const droppedRead = lifecycle.resources.use('dropped data planes', dropped).start()
       if (!agent.isUnreachable()) await Promise.all([expected.lack && firstRead, droppedRead])
       for (const { reason } of [...expected.problems, ...dropped.problems])
         options.report(`Warning: ${reason}`)
-      if (datastore.database) life.resources.use('idle plugins', idlePlugins).start()
+      if (datastore.database) lifecycle.resources.use('idle plugins', idlePlugins).start()
       isStarted = true
-      await waitAtMost(clock, firstScanMs, life.resources.use('problems', monitor).start(sourcesOf(setup)))
+      await waitAtMost(
+        clock,
+        firstScanMs,
+        lifecycle.resources.use('problems', monitor).start(sourcesOf(setup)),
+      )
     },
     reload: () => void monitor.reload(sourcesOf(setup)),
     onVaultFilesChanged: () => monitor.scanAgain(),
@@ -134,7 +138,7 @@ function problemsOfNode(node: FeatureNode): RowProblem[] {
   return [
     ...lagProblems(node.agent),
     ...bodyProblems((lack) => node.workers.highest(lack), node.services.clock.now()),
-    ...node.workers.pluginFaults.map(({ plugin: name, isOfStore, ...fault }) => ({
+    ...node.workers.pluginFailures.map(({ plugin: name, isOfStore, ...fault }) => ({
       ...(isOfStore ? ofRedis : ofCustomPlugins),
       name,
       ...fault,

@@ -10,7 +10,7 @@ import { NodeWatches, tailMethod } from './node-watches.ts'
 import type { TailOptions } from './request-stream.ts'
 import { refusalsRoute, requestsRoute } from './routes.ts'
 
-export const requests = defineFeature(({ agent: { cluster }, workers, life, services }): FeaturePart => {
+export const requests = defineFeature(({ agent: { cluster }, workers, lifecycle, services }): FeaturePart => {
   const watches = new NodeWatches(workers, services.clock)
   const failures = new NodeFailures(workers, services.clock)
   const nodeNames = () => cluster.nodeNames()
@@ -21,6 +21,6 @@ export const requests = defineFeature(({ agent: { cluster }, workers, life, serv
     answers: { ...failures.answers, [tailMethod]: (params) => watches.answer(params) },
     routes: (admin) => [...failureRoutes(admin), requestsRoute({ ...admin, nodeNames, openTail })],
     kong08Routes: failureRoutes,
-    start: () => life.resources.use('failures', failures).start(),
+    start: () => lifecycle.resources.use('failures', failures).start(),
   }
 })

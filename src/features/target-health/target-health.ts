@@ -49,7 +49,7 @@ export const targetHealth = defineFeature(({ setup, services, agent: { cluster }
     answers: { ...marks.answers, ...(hasProxy && ownAnswer) },
     routes: (admin: RouteContext) =>
       reserved(withCopyReads({ ...admin, targetHealth: source }, upstreamHealthRoutes)),
-    start: () => marks.adopt(cluster, services.clock, datastore.readMarks),
+    start: () => marks.adopt(cluster, services.clock, datastore.readHealthOverrides),
   }
 })
 

@@ -27,11 +27,11 @@ export const upkeep = defineFeature(createUpkeep, [
   },
 ])
 
-function createUpkeep({ setup, services, life, agent, datastore: { database } }: FeatureNode) {
+function createUpkeep({ setup, services, lifecycle, agent, datastore: { database } }: FeatureNode) {
   const { clock, logger } = services
   const historyReach = new LastKnown({
     read: async () => database && new ChangeLog(database, retentionOf(setup.config)).reach(),
-    isUnreachable: () => life.state !== 'serving' || agent.isUnreachable(),
+    isUnreachable: () => lifecycle.state !== 'serving' || agent.isUnreachable(),
     waitMs: reachWaitMs,
     clock,
   })
@@ -45,10 +45,10 @@ function createUpkeep({ setup, services, life, agent, datastore: { database } }:
       if (!database) return
       const entities = () => entitiesOf(setup.plugins)
       const sweeper = new Sweeper({ ...services, logger: logger.scope('node'), database, entities })
-      life.resources.use('sweeper', sweeper.loop).start()
+      lifecycle.resources.use('sweeper', sweeper.loop).start()
       const isUnreachable = () => agent.isUnreachable()
       const indexer = logIndexer({ database, isUnreachable, clock, logger: logger.scope('event-log') })
-      life.resources.use('log indexer', indexer).start()
+      lifecycle.resources.use('log indexer', indexer).start()
     },
   }
 }

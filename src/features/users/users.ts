@@ -18,7 +18,7 @@ import { userInfoRoute, userRoutes } from './user-routes.ts'
 import { userSourceOf } from './user-source.ts'
 
 export const users = defineFeature((node) => {
-  const { setup, services, life, agent } = node
+  const { setup, services, lifecycle, agent } = node
   const issuer = new SignInIssuer({
     clock: services.clock,
     logger: services.logger.scope('admin'),
@@ -35,7 +35,7 @@ export const users = defineFeature((node) => {
       return accessRoutes(admin, signIn && issuer.optionsOf(signIn))
     },
     compare: async () => ({ accessDifferences: await compareAccess(agent.cluster, services.random) }),
-    start: () => life.resources.use('issuer of sign-ins', issuer),
+    start: () => lifecycle.resources.use('issuer of sign-ins', issuer),
   }
 })
 

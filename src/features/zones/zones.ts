@@ -31,7 +31,7 @@ export const zones = defineFeature(createZones, [
   },
 ])
 
-function createZones({ agent: { cluster }, zones: { own }, upstreams, life, setup }: FeatureNode) {
+function createZones({ agent: { cluster }, zones: { own }, upstreams, lifecycle, setup }: FeatureNode) {
   const askForZone = (node: string) => void cluster.query.reports({ only: ({ name }) => name === node })
   return {
     zone: own,
@@ -50,8 +50,8 @@ function createZones({ agent: { cluster }, zones: { own }, upstreams, life, setu
       if (!own && !setup.config.zones) return
       const peers = cluster.watchPeers(askForZone)
       const members = cluster.watchMembers(({ name }) => askForZone(name))
-      life.resources.use('zones of peers', { stop: peers.end })
-      life.resources.use('zones of members', { stop: members.end })
+      lifecycle.resources.use('zones of peers', { stop: peers.end })
+      lifecycle.resources.use('zones of members', { stop: members.end })
       void cluster.query.reports()
     },
   }

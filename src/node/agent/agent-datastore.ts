@@ -1,4 +1,5 @@
-// The interfaces of the datastore that an agent uses, and their Postgres implementations.
+// The interfaces of the datastore that the agent (a node's main thread) uses, and their Postgres
+// implementations.
 
 import type { Clock } from '../../base/clock.ts'
 import type { Keyring } from '../../base/keyring.ts'
@@ -25,11 +26,14 @@ export interface AgentDatastore {
   readonly subscribe: Subscribe
   readonly store: Store
   readonly registry: OwnRegistry
-  /** Opens the row images of events. The store seals and opens by itself. */
+  /** Decrypts the row images of events. The store encrypts and decrypts by itself. */
   readonly keyring: Keyring
-  /** All of the above pass it. */
+  /** Checks before each statement that the database is complete and belongs to this cluster. */
   readonly gate: Pick<Gate, 'attach' | 'onOtherCluster'>
-  /** Only a data plane has one. */
+  /**
+   * Lets a data plane start or catch up from a control plane's local copy during a Postgres outage. Undefined
+   * on other nodes.
+   */
   readonly sponsor?: RemoteSponsoring | undefined
 }
 

@@ -1,4 +1,4 @@
-// The agent's part of `troop status` and of `/health`.
+// The main thread's (agent's) part of `troop status` and of `/health`.
 import type { Health } from '../../admin/server/routes/information.ts'
 import { describeError, TroopError } from '../../base/errors.ts'
 import type { NodeStatus } from '../control/control.ts'
@@ -30,7 +30,7 @@ function describeExclusion(error: unknown): NonNullable<NodeStatus['excluded']> 
   return { message: `it cannot register: ${describeError(error)}`, ...(hint && { hint }) }
 }
 
-/** `/health` needs no token, so it omits the reason for a failed copy, which can name paths. */
+/** `/health` needs no token, so it omits the reason for a failed local copy, which can contain paths. */
 export function agentHealth(
   agent: Agent,
 ): Pick<Health, 'datastore' | 'position' | 'freshness' | 'copy' | 'degraded'> {

@@ -1,9 +1,10 @@
-// The options of an agent for its local copy, from the node's settings and its working directory.
+// The options for a node's local copy (its copy of all rows on disk) and for starting from it, from the
+// node's settings and its working directory.
 import { memoize } from '../../base/memoize.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { Config } from '../../settings/config.ts'
 import { copyQueueBytes } from '../../settings/memory-plan.ts'
-import { applicantOf, circumstancesOf, modeOf } from '../host/applicant.ts'
+import { applicantOf, fingerprintOf, modeOf } from '../host/applicant.ts'
 import type { CopyFolder } from '../host/copy-folder.ts'
 import type { AgentOptions } from './agent.ts'
 
@@ -17,7 +18,7 @@ export function copyOptions(
   if (!folder) return {}
   const describerOf = (description: string) => ({
     description,
-    describe: memoize((loaded: readonly Plugin[]) => circumstancesOf(config, description, loaded)),
+    describe: memoize((loaded: readonly Plugin[]) => fingerprintOf(config, description, loaded)),
   })
   let describer = describerOf(datastore.description)
   return {
@@ -27,6 +28,9 @@ export function copyOptions(
       mode: modeOf(config),
       isDataPlane: config.role === 'data_plane',
       self: () => applicantOf(config),
+      /**
+       * The fingerprint that must match for a local copy to be reused: role, datastore and custom plugins.
+       */
       circumstances() {
         if (describer.description !== datastore.description) describer = describerOf(datastore.description)
         return describer.describe(plugins())

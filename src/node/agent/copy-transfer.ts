@@ -1,5 +1,6 @@
-// Fetches the local copy of a data plane's control plane while the datastore is away: for a start without a
-// usable copy, and whenever the events that the node lacks are not available. sponsor.ts is the other side.
+// Lets a data plane fetch its control plane's local copy (the copy of all rows on disk) while the datastore
+// is unreachable: at startup without a usable copy, and whenever the events that the node lacks are not
+// available. The control plane is then its sponsor; sponsor.ts is that side.
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Keyring } from '../../base/keyring.ts'
@@ -19,6 +20,7 @@ export interface CopyTransferDeps {
   readonly entities: () => readonly Table[]
   /** Returns position -1 before the first load. */
   readonly applied: () => Stamp
+  /** Returns the fingerprint that must match for a copy to be reused: role, datastore and custom plugins. */
   readonly circumstances: () => Receipt['circumstances']
   readonly time: HistoryTime
   readonly keyring: Keyring
@@ -40,7 +42,7 @@ export class CopyTransfer {
   readonly #deps: CopyTransferDeps
   #begunAtMs = Number.NEGATIVE_INFINITY
   #isRunning = false
-  #refusal: { readonly reason: string; readonly position: Position } | undefined
+  #rejection: { readonly reason: string; readonly position: Position } | undefined
 
   constructor(deps: CopyTransferDeps) {
     const { sponsor, applied } = deps
@@ -54,13 +56,14 @@ export class CopyTransfer {
   }
 
   /** Why this node stays behind its control plane during an outage; undefined if it does not. */
-  get obstacle(): string | undefined {
-    const { reason, position = 0 } = this.#refusal ?? {}
+  get lagReason(): string | undefined {
+    const { reason, position = 0 } = this.#rejection ?? {}
     return isLoadedBefore(this.#deps.applied(), position) ? reason : undefined
   }
 
   /**
-   * Returns the control plane's copy if that is ahead of `held`, and no events lead there. Never rejects.
+   * Returns the control plane's copy if that is ahead of `held`, and the missing events are not available.
+   * Never rejects.
    * @param canApply  see `Subscriber.fetchSnapshot`
    */
   async catchUp(held: HeldPosition, canApply: boolean): Promise<ReceivedCopy | undefined> {
@@ -70,16 +73,16 @@ export class CopyTransfer {
       .eventsAfter(this.#deps.applied())
       .catch(() => ({ events: [], applied: 0 }))
     if (applied <= this.#deps.applied().position || (canApply && events.length > 0)) {
-      this.#refusal = undefined
+      this.#rejection = undefined
       return undefined
     }
     try {
-      // The node goes on under its own registration, so the control plane's lease does not matter.
+      // The node continues under its own registration, so the control plane's lease does not matter.
       return await this.run(
-        granted(await sponsor.offer({ circumstances: circumstances(), mode: 'always', held })),
+        requireGranted(await sponsor.offer({ circumstances: circumstances(), mode: 'always', held })),
       )
     } catch (error) {
-      this.#onRefused(error, applied)
+      this.#onRejected(error, applied)
       return undefined
     }
   }
@@ -100,7 +103,7 @@ export class CopyTransfer {
         stamp,
         keyId,
         purged,
-        page: async (entity, page) => granted(await sponsor.page(entity, page)),
+        page: async (entity, page) => requireGranted(await sponsor.page(entity, page)),
         async eventsAfter(applied) {
           const { events } = await sponsor.eventsAfter(applied)
           receivedTime.onEvents(events)
@@ -116,19 +119,19 @@ export class CopyTransfer {
     }
   }
 
-  #onRefused(error: unknown, position: Position): void {
+  #onRejected(error: unknown, position: Position): void {
     if (codeOf(error) === 'datastore-away') return
     const reason = `the control plane cannot send its copy: ${describeError(error)}`
-    if (reason !== this.obstacle)
+    if (reason !== this.lagReason)
       this.#deps.logger.warn('this node is behind its control plane', { reason, position })
-    this.#refusal = { reason, position }
+    this.#rejection = { reason, position }
   }
 }
 
-/** @throws {CopyUnusable} if the answer is a refusal */
-export function granted<T>(answer: T | string): T {
-  if (typeof answer === 'string') throw new CopyUnusable(answer)
-  return answer
+/** @throws {CopyUnusable} if the reply is a rejection, which is a string with the reason */
+export function requireGranted<T>(reply: T | string): T {
+  if (typeof reply === 'string') throw new CopyUnusable(reply)
+  return reply
 }
 
 function isLoadedBefore(applied: Stamp, position: Position): boolean {

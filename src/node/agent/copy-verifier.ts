@@ -35,7 +35,7 @@ export interface CopyVerifierDeps {
 const method = 'compare-copy'
 
 /** Wire format: fields may only be added. */
-const question = z.object({
+const compareParams = z.object({
   ranges: z.array(
     copyCursor.extend({
       end: z.string().nullable(),
@@ -49,11 +49,11 @@ const question = z.object({
   limitMs: z.number(),
 })
 
-/** More save round trips, but each write during a step makes all nodes read its page from Postgres. */
+/** More pages save round trips, but each write during a step makes all nodes read its page from Postgres. */
 const pagesPerStep = 5
 
 export class CopyVerifier {
-  readonly answers: QueryHandlers = { [method]: (params) => this.#answer(question.parse(params)) }
+  readonly answers: QueryHandlers = { [method]: (params) => this.#handleCompare(compareParams.parse(params)) }
   readonly #deps: CopyVerifierDeps
 
   constructor(deps: CopyVerifierDeps) {
@@ -73,47 +73,49 @@ export class CopyVerifier {
     return {
       next: cursorAfter(ranges.at(-1), tables),
       rows: ranges.reduce((sum, { rows }) => sum + rows, 0),
-      verdicts: Object.fromEntries([...replies].map(([node, reply]) => [node, verdictOf(reply)])),
+      verdicts: Object.fromEntries([...replies].map(([node, reply]) => [node, resultOf(reply)])),
     }
   }
 
   async #readRanges(tables: readonly Table[], from: CopyCursor | undefined): Promise<RowRange[]> {
     const { source, pageRows: size = 1000 } = this.#deps
     const ranges: RowRange[] = []
-    let roomRows = pagesPerStep * size
-    for (let cursor = from ?? startOf(tables[0]); cursor && roomRows > 0; ) {
+    let rowsLeft = pagesPerStep * size
+    for (let cursor = from ?? startOf(tables[0]); cursor && rowsLeft > 0; ) {
       const { entity, after } = cursor
       const table = tables.find(({ name }) => name === entity)
       if (!table) throw new TypeError(`this node has no table ${entity}`)
       const range = rangeOf(cursor, await source.read(table, { after, size }), size)
       ranges.push(range)
-      roomRows -= range.rows
+      rowsLeft -= range.rows
       cursor = cursorAfter(range, tables)
     }
     return ranges
   }
 
-  async #answer({ ranges, tables, limitMs }: z.infer<typeof question>): Promise<CopyComparisonResult> {
+  async #handleCompare({
+    ranges,
+    tables,
+    limitMs,
+  }: z.infer<typeof compareParams>): Promise<CopyComparisonResult> {
     const { source, copy, waitForPosition } = this.#deps
     if (!copy) return notCompared('the node keeps none')
-    const verdict: CopyComparisonResult = { rows: 0, wrong: {} }
+    const result: CopyComparisonResult = { rows: 0, wrong: {} }
     await waitForPosition(Math.max(0, ...ranges.map(({ position }) => position)), limitMs)
-    const own = loggedOf(source.entities()).map(({ name }) => name)
-    for (const range of ranges.filter(({ entity }) => own.includes(entity))) {
+    const localTables = loggedOf(source.entities()).map(({ name }) => name)
+    for (const range of ranges.filter(({ entity }) => localTables.includes(entity))) {
       try {
         const wrong = await copy.verify(range)
-        if (wrong > 0) verdict.wrong[range.entity] = (verdict.wrong[range.entity] ?? 0) + wrong
-        verdict.rows += range.rows
+        if (wrong > 0) result.wrong[range.entity] = (result.wrong[range.entity] ?? 0) + wrong
+        result.rows += range.rows
       } catch (error) {
         if (!(error instanceof CopyUnusable)) throw error
-        // The other tables may decide requests all the same.
-        verdict.obstacle ??= describeError(error)
+        // The other tables are still compared, since they may be used for requests.
+        result.obstacle ??= describeError(error)
       }
     }
-    const unread = own.find((name) => !tables.includes(name))
-    return unread
-      ? { ...verdict, obstacle: `run the command on a node that has the table ${unread}` }
-      : verdict
+    const unread = localTables.find((name) => !tables.includes(name))
+    return unread ? { ...result, obstacle: `run the command on a node that has the table ${unread}` } : result
   }
 }
 
@@ -126,7 +128,7 @@ function cursorAfter(range: RowRange | undefined, tables: readonly Table[]): Cop
   return startOf(range && tables.find(({ name }) => name > range.entity))
 }
 
-function verdictOf(reply: NodeReply): CopyStep['verdicts'][string] {
+function resultOf(reply: NodeReply): CopyStep['verdicts'][string] {
   if ('value' in reply)
     return (
       copyComparisonResult.safeParse(reply.value).data ?? {

@@ -54,7 +54,7 @@ export class EventFeed implements LogView {
     }
   }
 
-  /** The history may have changed. */
+  /** Called after a full reload, in which the history may have changed. */
   onReload(stamp: Stamp): void {
     this.#applied = stamp
     for (const watcher of this.#watchers) watcher.onGap()

@@ -1,7 +1,8 @@
-// Tells which of two nodes has the newer history, if neither the log nor a digest can.
+// Determines which of two nodes has the newer history of the event log, if neither the log nor a digest can
+// show that.
 //
-// After a failover that loses changes, a node that was cut off can be at a higher position than one that has
-// followed the new primary. But everything that it has from Postgres is older, by the database's clock.
+// After a failover that loses changes, a node that was partitioned can be at a higher position than one that
+// has followed the new primary. But everything that it has from Postgres is older, by the database's clock.
 import { committedAt, type LogEvent } from '../../event-log/event.ts'
 
 export class HistoryTime {

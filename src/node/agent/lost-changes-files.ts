@@ -1,5 +1,6 @@
-// Writes lost changes to a file in the working directory, in the form of `GET /cluster/events` and without
-// secrets. Each file is a problem of the node until a person has read and removed it.
+// Writes the changes that Postgres has lost in a restore or failover to a file in the working directory, in
+// the form of `GET /cluster/events` and without secrets. Each file is a problem of the node until an operator
+// has read and removed it.
 import { closeSync, existsSync, openSync, readdirSync, readSync } from 'node:fs'
 import { rename, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
@@ -22,26 +23,26 @@ const draftName = /^lost-changes-.+Z\.json\.part$/
 /** The beginning of a complete report. Versions up to 0.4.0 wrote the second form. */
 const completeStart = /^{\s*("complete": true|"unknown_until": null)/
 
-/** The differences are written in parts of about so many characters, since there may be millions. */
+/** The differences are written in parts of about this many characters, since there may be millions. */
 const partLength = 2 ** 16
 
 export class LostChangesFiles {
-  readonly #folder: string
+  readonly #directory: string
   readonly #plugins: () => readonly Plugin[]
   /** The oldest first. Some may have been removed since. */
   #files: string[]
 
   constructor(dir: WorkingDir, plugins: () => readonly Plugin[]) {
-    this.#folder = dirname(dir.logFile)
+    this.#directory = dirname(dir.logFile)
     this.#plugins = plugins
-    const names = existsSync(this.#folder) ? readdirSync(this.#folder) : []
+    const names = existsSync(this.#directory) ? readdirSync(this.#directory) : []
     for (const name of names.filter((name) => draftName.test(name)))
-      rm(join(this.#folder, name)).catch(() => undefined)
+      rm(join(this.#directory, name)).catch(() => undefined)
     // The names sort by time.
     this.#files = names
       .filter((name) => reportName.test(name))
       .sort()
-      .map((name) => join(this.#folder, name))
+      .map((name) => join(this.#directory, name))
   }
 
   get problems(): readonly RowProblem[] {
@@ -60,7 +61,7 @@ export class LostChangesFiles {
   async save(loss: Loss): Promise<string> {
     const { redaction } = gatewayPluginOptions(this.#plugins())
     const time = new Date(systemClock.now()).toISOString().replaceAll(':', '')
-    const file = join(this.#folder, `lost-changes-${time}.json`)
+    const file = join(this.#directory, `lost-changes-${time}.json`)
     const draft = `${file}.part`
     try {
       await writeFile(draft, reportText(loss, redaction), { mode: 0o600, flush: true })
@@ -98,7 +99,7 @@ async function* reportText(loss: Loss, redaction: Redaction): AsyncGenerator<str
   yield `${part}\n  ]\n}\n`
 }
 
-/** A difference is masked like an event, but has no place in the log. */
+/** A difference is masked like an event, but has no position in the log. */
 function showDifference(difference: Difference, redaction: Redaction): object {
   const event = { ...difference, position: 0, first: 0, digest: '', at: 0, actor: null }
   const { entity, operation, changed, old, new: row } = redaction.show(event)
@@ -113,7 +114,7 @@ function adviceFor(file: string): string {
   )
 }
 
-/** Returns an empty text if the file cannot be read. */
+/** Returns an empty string if the file cannot be read. */
 function readStart(file: string): string {
   const bytes = Buffer.alloc(64)
   try {

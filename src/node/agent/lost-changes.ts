@@ -1,10 +1,9 @@
 // Reports the changes that this node had applied and the log no longer has, after a restore or a failover. A
-// lost deletion makes a revoked credential valid again, so the operator must learn which changes to make
-// again.
+// lost deletion makes a revoked credential valid again, so the operator needs a list of the changes to redo.
 //
-// Two sources know of a loss: the recent transactions in memory, and the comparison of the former local copy
-// with its successor. Only the comparison is sure to be complete, and can tell that nothing was lost, so a
-// report waits for it.
+// A loss can be detected in two ways: by checking the recent transactions in memory against the log, and by
+// comparing the previous local copy with the rebuilt one. Only the comparison is sure to be complete, and can
+// prove that nothing was lost, so a report waits for it.
 
 import type { Clock, Timer } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -17,7 +16,7 @@ import { type EventPages, type LoggedChange, toLoggedChange } from '../../event-
 
 /** The end of the history that this node has applied. */
 export interface AppliedTail {
-  /** The stamp before `transactions`. */
+  /** The stamp (log position and digest) just before `transactions`. */
   readonly base: Stamp
   readonly transactions: readonly (readonly LogEvent[])[]
 }
@@ -27,14 +26,22 @@ interface LostEvents {
   readonly changes: readonly LoggedChange[]
   /** Changes up to this position may be lost too, but this node no longer had them. Null if it had all. */
   readonly unknownUntil: Position | null
-  /** The names of the nodes whose registrations are lost. Alone they cause no report: nodes mend them. */
+  /**
+   * The names of the nodes whose registrations are lost. These alone cause no report, because nodes restore
+   * their registrations automatically.
+   */
   readonly nodes: readonly string[]
 }
 
 export interface Loss extends LostEvents {
-  /** With their secrets. Undefined if no former copy was compared. */
+  /**
+   * The rows that differ between the copies, including secrets. Undefined if no previous copy was compared.
+   */
   readonly differences: AsyncIterable<Difference> | undefined
-  /** True if the changes and the differences together name all that this node had and Postgres has lost. */
+  /**
+   * True if the changes and the differences together cover everything that this node had and Postgres has
+   * lost.
+   */
   readonly isComplete: boolean
 }
 
@@ -43,7 +50,10 @@ export interface LostChangesDeps {
   readonly hasCopy: boolean
   readonly keyring: Keyring
   readonly eventPages: Pick<EventPages, 'read'>
-  /** Returns lost registrations, which may be older than the recent transactions. */
+  /**
+   * Returns the names of the nodes whose lost registrations were written back. These losses may be older than
+   * the recent transactions.
+   */
   readonly takeWrittenBack: () => readonly string[]
   /** Stores the report without secrets, and returns the path of its file. */
   readonly save: (loss: Loss) => Promise<string>
@@ -61,7 +71,10 @@ const comparisonLimitMs = 60_000
 export class LostChanges {
   readonly #deps: LostChangesDeps
   readonly #stopping = new AbortController()
-  /** End of the last tail. A failed reload is repeated, and must not report its loss again. */
+  /**
+   * The digest at the end of the last checked tail. A failed reload is repeated, and must not report its loss
+   * again.
+   */
   #lastDigest: string | undefined
   #count = 0
   /** A loss that is reported before the comparison and again after it counts once. */
@@ -69,7 +82,7 @@ export class LostChanges {
   /** Resolves when the checks of the log have ended. */
   #checked: Promise<void> = Promise.resolve()
   /** A loss that waits for the comparison of the copies. */
-  #held: { readonly events: LostEvents; readonly timer: Timer } | undefined
+  #pendingLoss: { readonly events: LostEvents; readonly timer: Timer } | undefined
 
   constructor(deps: LostChangesDeps) {
     this.#deps = deps
@@ -91,36 +104,37 @@ export class LostChanges {
   }
 
   /**
-   * Reports a loss if the log lacks the stamp of the last run's receipt.
+   * Reports a loss if the log lacks the stamp in the previous run's receipt (the on-disk record of the
+   * highest position that the node may have acknowledged).
    * @throws the error of the read
    */
   async checkReceipt(base: Stamp): Promise<void> {
     if (base.digest === this.#lastDigest) return
-    await this.#hold(await this.#findLoss({ base, transactions: [] }))
+    await this.#reportOrDefer(await this.#findLoss({ base, transactions: [] }))
     this.#lastDigest = base.digest
   }
 
   /**
    * Reports the differences of the copies, together with the loss that waits for them. Never rejects.
-   * @param comparison  undefined if the node had no former copy
+   * @param comparison  undefined if the node had no previous copy
    */
   async onCompared(comparison: Comparison | undefined): Promise<void> {
     await this.#checked
-    const held = this.#takeHeld()
+    const pending = this.#takePendingLoss()
     // Events that were pruned may explain the differences.
-    if (!comparison || comparison.history === 'unknown') return held && this.#report(held)
+    if (!comparison || comparison.history === 'unknown') return pending && this.#report(pending)
     const { history, position, isEmpty, count } = comparison
-    const events = held ?? { changes: [], nodes: [], unknownUntil: history === 'other' ? position : null }
+    const events = pending ?? { changes: [], nodes: [], unknownUntil: history === 'other' ? position : null }
     // An empty copy is not compared, so it cannot show that the changes are still there.
     const isCompared = (change: LoggedChange) => !isEmpty && covers(comparison, change.position)
     const isHarmless = count === 0 && isComplete(events, comparison) && events.changes.every(isCompared)
     if (!isHarmless) await this.#report(events, comparison)
   }
 
-  /** The next run finds a loss that is still held, since the former copy stays. */
+  /** A pending loss is dropped. The next run detects it again, because the previous copy stays on disk. */
   stop(): void {
     this.#stopping.abort()
-    this.#takeHeld()
+    this.#takePendingLoss()
   }
 
   async #checkLog(tail: AppliedTail): Promise<void> {
@@ -128,7 +142,7 @@ export class LostChanges {
     const { signal } = this.#stopping
     while (!signal.aborted) {
       try {
-        return await this.#hold(await this.#findLoss(tail))
+        return await this.#reportOrDefer(await this.#findLoss(tail))
       } catch (error) {
         if (codeOf(error) !== 'datastore-away')
           return logger.warn('log not checked for lost changes', { error })
@@ -158,19 +172,19 @@ export class LostChanges {
     }
   }
 
-  async #hold(events: LostEvents): Promise<void> {
+  async #reportOrDefer(events: LostEvents): Promise<void> {
     const { hasCopy, clock } = this.#deps
     if (events.changes.length === 0 && events.unknownUntil === null) return
-    // A second loss before the comparison is of a history that the former copy never had.
-    if (!hasCopy || this.#held || this.#stopping.signal.aborted) return this.#report(events)
-    this.#held = { events, timer: clock.after(comparisonLimitMs, () => void this.#report(events)) }
+    // A second loss before the comparison belongs to a history that the previous copy never had.
+    if (!hasCopy || this.#pendingLoss || this.#stopping.signal.aborted) return this.#report(events)
+    this.#pendingLoss = { events, timer: clock.after(comparisonLimitMs, () => void this.#report(events)) }
   }
 
-  #takeHeld(): LostEvents | undefined {
-    const held = this.#held
-    this.#held = undefined
-    held?.timer.cancel()
-    return held?.events
+  #takePendingLoss(): LostEvents | undefined {
+    const pending = this.#pendingLoss
+    this.#pendingLoss = undefined
+    pending?.timer.cancel()
+    return pending?.events
   }
 
   async #report(events: LostEvents, comparison?: Comparison): Promise<void> {

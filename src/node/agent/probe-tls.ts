@@ -5,7 +5,8 @@ import {
 } from '../../proxy/outbound/upstream-tls-context.ts'
 
 /**
- * Returns TLS options for probes, which trust the same authorities as the proxy. A reload can change these.
+ * Returns TLS options for upstream health probes, which trust the same certificate authorities as the proxy.
+ * A reload can change these.
  */
 export function probeTls(trusted: () => UpstreamTlsContextOptions): HealthMonitorOptions['tlsFor'] {
   let context = new UpstreamTlsContext({ verify: true })

@@ -1,5 +1,6 @@
-// Keeps the receipt up to date, and loads the catalog from the local copy if the receipt of the last run
-// permits that.
+// Lets a node restart from its local copy of the database. Keeps the receipt (the on-disk record of the
+// highest log position that the node may have acknowledged) up to date, and loads the catalog from the copy
+// if the previous run's receipt permits that.
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -27,7 +28,10 @@ import type { SponsoredStart } from './sponsored-start.ts'
 export interface ResumptionOptions {
   readonly receipts: ReceiptStorage
   readonly mode: StartingNode['mode']
-  /** Called for each receipt, since a reload can bring plugins. */
+  /**
+   * Returns the fingerprint: the versions, schemas and addresses that must match for a copy to be reused.
+   * Called for each receipt, since a reload can add plugins.
+   */
   readonly circumstances: () => Receipt['circumstances']
   readonly self: () => Promise<Pick<StartingNode, 'name' | 'address'>>
   readonly isDataPlane: boolean
@@ -46,18 +50,22 @@ export interface ResumptionDeps extends ResumptionOptions {
   readonly logger: Logger
 }
 
-/** The catalog is loaded up to `stamp`, and the node may go on with `life`. */
+/**
+ * The catalog is loaded up to `stamp` (a log position with its digest), and the node may continue with the
+ * saved registration in `life`.
+ */
 export interface Resumed {
   readonly life: SavedRegistration
   readonly stamp: Stamp
   /**
-   * Set for a data plane that writes no longer count. It must be called once the node has caught up, and
-   * returns the life to go on with instead.
+   * Set for a data plane that writes no longer wait for, so that it needs a sponsor (a control plane that
+   * vouches for it during an outage). It must be called once the node has caught up, and returns the
+   * registration to use instead of `life`.
    */
   readonly seekSponsor?: () => Promise<SavedRegistration>
 }
 
-/** A disk that stalls must not keep the node from asking Postgres again. */
+/** A disk that stalls must not keep the node from trying Postgres again. */
 const inspectionLimitMs = 10_000
 
 /** A load from the copy that takes longer counts as stalled, and the node loads from the datastore. */
@@ -72,13 +80,13 @@ const backlogMax = 50_000
 export class Resumption {
   readonly receipts: ReceiptKeeper
   readonly #deps: ResumptionDeps
-  /** The stamp of the last run's receipt, until the catalog has reached it. */
-  #owed: Stamp | undefined
+  /** The stamp in the previous run's receipt, until the catalog has caught up to it. */
+  #catchUpTarget: Stamp | undefined
   /** The stamp of the copy, once the catalog has loaded it. */
   #loaded: Stamp | undefined
   /** A load that has failed is not repeated. */
   #loadFailure: string | undefined
-  /** As in the newest receipt. */
+  /** Whether the copy was empty when the newest receipt was written. */
   #wasEmpty = false
   #hadName: Promise<boolean> | undefined
 
@@ -90,15 +98,15 @@ export class Resumption {
     copy.onCompleteId(() => this.receipts.update())
   }
 
-  /** The stamp of the last run's receipt, while the catalog has not reached it. */
-  get owed(): Stamp | undefined {
-    return this.#owed
+  /** The stamp in the previous run's receipt, while the catalog has not reached it. */
+  get catchUpTarget(): Stamp | undefined {
+    return this.#catchUpTarget
   }
 
-  /** Returns why a node that has resumed its life may not serve; undefined if it may. */
-  get obstacle(): string | undefined {
-    if (this.#owed)
-      return `the copy is missing changes up to change ${this.#owed.position}, and no other node has sent them`
+  /** Returns why a node that has resumed its registration may not serve; undefined if it may. */
+  get blocker(): string | undefined {
+    if (this.#catchUpTarget)
+      return `the copy is missing changes up to change ${this.#catchUpTarget.position}, and no other node has sent them`
     if (this.#deps.refusesStale) return 'cluster.on_stale is refuse'
     if (this.#deps.mode === 'always' || this.receipts.hasLease) return undefined
     return 'writes may no longer count this node'
@@ -111,7 +119,8 @@ export class Resumption {
   async load(): Promise<Resumed | string> {
     if (this.#loadFailure) return this.#loadFailure
     const receipt = await this.#withinLimit(inspectionLimitMs, this.#inspect()).then(
-      (own) => (typeof own === 'string' ? this.#askSponsor(own) : own),
+      (receiptOrReason) =>
+        typeof receiptOrReason === 'string' ? this.#requestSponsor(receiptOrReason) : receiptOrReason,
       describeError,
     )
     if (typeof receipt === 'string') return receipt
@@ -127,7 +136,7 @@ export class Resumption {
    * undefined if the node must load from the datastore.
    * @throws {DatastoreAway} {DatastoreError}
    */
-  async loadKept(): Promise<Resumed | undefined> {
+  async loadWithDatastore(): Promise<Resumed | undefined> {
     const { copy, circumstances, isDataPlane } = this.#deps
     // The registration that follows gives the node a name.
     if (isDataPlane) await this.#hasRunBefore()
@@ -136,18 +145,19 @@ export class Resumption {
     if (findFormatMismatch(receipt.circumstances, circumstances())) return undefined
     const state = await this.#withinLimit(inspectionLimitMs, copy.inspect([])).catch(() => undefined)
     if (state?.id !== receipt.copyId) return undefined
-    // Such a data plane needs its copy if the link fails, whatever the log has.
-    const isNeeded = isDataPlane && !(await this.#findObstacle(receipt, 'always'))
+    // A data plane that may start from its copy needs the copy if the link fails, however far behind the log
+    // it is.
+    const isNeeded = isDataPlane && !(await this.#findBlocker(receipt, 'always'))
     if (!isNeeded && !(await this.#canCatchUp(state.stamp, receipt.stamp))) return undefined
     const found = await this.#withinLimit(loadLimitMs, this.#loadCatalog(receipt)).catch(describeError)
     if (typeof found === 'string') return undefined
-    if (!(await this.#findObstacle(receipt, 'counted'))) this.receipts.inherit(receipt)
+    if (!(await this.#findBlocker(receipt, 'counted'))) this.receipts.inherit(receipt)
     return found
   }
 
   /**
-   * Resolves once the whole tables equal those of Postgres, even after edits that bypassed the log. A data
-   * plane fetches only what it has missed.
+   * Resolves once the preloaded tables equal those of Postgres, even after edits that bypassed the log. A
+   * data plane fetches only what it has missed.
    * @throws the error of a read
    */
   async checkTables(): Promise<void> {
@@ -159,22 +169,22 @@ export class Resumption {
    * @throws {OtherHistory} if they pass the receipt's position in another history
    */
   check(events: readonly LogEvent[]): void {
-    const owed = this.#owed
-    if (!owed || (events.at(-1) as LogEvent).position < owed.position) return
-    if (!events.some(({ position, digest }) => position === owed.position && digest === owed.digest))
+    const target = this.#catchUpTarget
+    if (!target || (events.at(-1) as LogEvent).position < target.position) return
+    if (!events.some(({ position, digest }) => position === target.position && digest === target.digest))
       throw new OtherHistory()
   }
 
   /** Records that the catalog has applied the log up to `stamp`. */
   onApplied({ position }: Stamp): void {
-    if (this.#owed && position >= this.#owed.position) this.#owed = undefined
+    if (this.#catchUpTarget && position >= this.#catchUpTarget.position) this.#catchUpTarget = undefined
     this.receipts.onApplied()
     if (this.#wasEmpty && this.#deps.copy.rows > 0) this.receipts.update()
   }
 
-  /** Records a load from Postgres, whose history counts from now on. */
+  /** Records a load from Postgres, whose history is authoritative from now on. */
   onLoaded(): void {
-    this.#owed = undefined
+    this.#catchUpTarget = undefined
   }
 
   async #loadCatalog({ stamp, registration, seenAt }: Receipt): Promise<Resumed | string> {
@@ -182,7 +192,7 @@ export class Resumption {
       this.#loaded ??= await this.#deps.catalog().loadFromCopy()
       this.#deps.time.advance(seenAt)
       this.#deps.time.advance(this.#deps.copy.lastChange?.at)
-      if (this.#loaded.position < stamp.position) this.#owed = stamp
+      if (this.#loaded.position < stamp.position) this.#catchUpTarget = stamp
       return { life: registration, stamp: this.#loaded }
     } catch (error) {
       this.#loadFailure = describeError(error)
@@ -192,31 +202,31 @@ export class Resumption {
 
   async #needsSponsor(receipt: Receipt): Promise<boolean> {
     if (!this.#deps.sponsoredStart || receipt.registration.life === sponsoredGeneration) return false
-    return this.#deps.mode === 'always' && (await this.#findObstacle(receipt, 'counted')) !== undefined
+    return this.#deps.mode === 'always' && (await this.#findBlocker(receipt, 'counted')) !== undefined
   }
 
-  async #seekSponsor(former: Receipt): Promise<SavedRegistration> {
+  async #seekSponsor(previous: Receipt): Promise<SavedRegistration> {
     const { sponsoredStart, catalog, copy, time } = this.#deps
-    const copyId = copy.completeId ?? former.copyId
-    const { position, digest } = this.#owed ?? catalog().applied
-    const own = { ...former, copyId, stamp: { position, digest }, seenAt: time.seenAt }
-    const receipt = (await sponsoredStart?.withOwnCopy(own)) ?? own
-    if (catalog().applied.position < receipt.stamp.position) this.#owed = receipt.stamp
+    const copyId = copy.completeId ?? previous.copyId
+    const { position, digest } = this.#catchUpTarget ?? catalog().applied
+    const receiptOrReason = { ...previous, copyId, stamp: { position, digest }, seenAt: time.seenAt }
+    const receipt = (await sponsoredStart?.withOwnCopy(receiptOrReason)) ?? receiptOrReason
+    if (catalog().applied.position < receipt.stamp.position) this.#catchUpTarget = receipt.stamp
     this.receipts.adopt(receipt)
     return receipt.registration
   }
 
-  /** @param obstacle  keeps the node from its own copy */
-  async #askSponsor(obstacle: string): Promise<Receipt | string> {
+  /** @param blocker  the reason why the node cannot start from its own copy */
+  async #requestSponsor(blocker: string): Promise<Receipt | string> {
     const { sponsoredStart, refusesStale } = this.#deps
-    if (!sponsoredStart || this.#loaded) return obstacle
+    if (!sponsoredStart || this.#loaded) return blocker
     if (refusesStale) return 'cluster.on_stale is refuse'
-    const former = await this.receipts.previous()
+    const previous = await this.receipts.previous()
     // Without a receipt, nothing shows that the sponsor has every change that the last run has acknowledged.
-    if (!former && (await this.#hasRunBefore()))
-      return `${obstacle}, and a control plane sponsors it only with an empty working_dir`
-    const found = (await sponsoredStart.withNewCopy(former)) ?? obstacle
-    return typeof found === 'string' && found !== obstacle ? `${obstacle}, and ${found}` : found
+    if (!previous && (await this.#hasRunBefore()))
+      return `${blocker}, and a control plane sponsors it only with an empty working_dir`
+    const found = (await sponsoredStart.withNewCopy(previous)) ?? blocker
+    return typeof found === 'string' && found !== blocker ? `${blocker}, and ${found}` : found
   }
 
   #hasRunBefore(): Promise<boolean> {
@@ -226,19 +236,19 @@ export class Resumption {
 
   async #inspect(): Promise<Receipt | string> {
     const { receipts, copy, mode } = this.#deps
-    // This run has begun to register, which may have ended the last run's life.
+    // This run has begun to register, which may have ended the previous run's registration.
     if (!this.receipts.isUntouched)
       return (await this.receipts.previous())
         ? 'the database failed while this node registered'
         : noReceiptReason
     const receipt = await receipts.read()
     if (!receipt) return noReceiptReason
-    const obstacle = await this.#findObstacle(receipt, mode)
-    if (obstacle) return obstacle
+    const blocker = await this.#findBlocker(receipt, mode)
+    if (blocker) return blocker
     return (await copy.inspect())?.id === receipt.copyId ? receipt : noReceiptReason
   }
 
-  async #findObstacle(receipt: Receipt, mode: StartingNode['mode']): Promise<string | undefined> {
+  async #findBlocker(receipt: Receipt, mode: StartingNode['mode']): Promise<string | undefined> {
     const { self, circumstances, refusesStale, clock } = this.#deps
     const applicant = { ...(await self()), circumstances: circumstances(), mode, refusesStale }
     return findStartBlocker(receipt, applicant, clock.now())
@@ -259,7 +269,7 @@ export class Resumption {
     const { savedRegistration, catalog, copy, circumstances, time } = this.#deps
     const registration = savedRegistration()
     if (!registration) return undefined
-    const { position, digest } = this.#owed ?? catalog().applied
+    const { position, digest } = this.#catchUpTarget ?? catalog().applied
     this.#wasEmpty = copy.rows === 0
     return {
       stamp: { position, digest },

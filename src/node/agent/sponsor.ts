@@ -1,6 +1,7 @@
-// Lets a data plane start or catch up from this node's local copy while the datastore is away.
-// copy-transfer.ts and sponsored-start.ts are the other side, and cluster/membership/sponsorships.ts keeps
-// the promise that follows from a start.
+// The control plane's side of sponsorship: lets a data plane start or catch up from this node's local copy
+// while the datastore is unreachable. The sponsor vouches for the data plane until it can register, so that
+// writes wait for it. copy-transfer.ts and sponsored-start.ts are the data plane's side, and
+// cluster/membership/sponsorships.ts tracks the sponsored nodes.
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
@@ -25,12 +26,12 @@ export interface SponsorDeps {
   readonly follower: Pick<Follower, 'applied' | 'contains'>
   readonly time: HistoryTime
   readonly keyring: Keyring
-  /** True while the datastore is away or takes no writes. */
+  /** True while the datastore is unreachable or read-only. */
   readonly isInOutage: () => boolean
   readonly logger: Logger
 }
 
-/** As many as a control plane can carry. */
+/** The number of data planes that one control plane can serve. */
 const sponsoredMax = 3000
 
 export class Sponsor implements Sponsoring {
@@ -41,7 +42,7 @@ export class Sponsor implements Sponsoring {
   }
 
   async offer(terms: SponsorTerms): Promise<SponsorOffer | string> {
-    return this.#findObstacle(terms) ?? this.#describe(terms)
+    return this.#findBlocker(terms) ?? this.#buildOffer(terms)
   }
 
   /** A data plane starts sooner from a datastore that has returned, so its transfer ends then. */
@@ -51,13 +52,16 @@ export class Sponsor implements Sponsoring {
     return copy.readPage(entity, page).catch((error) => `its local copy has failed: ${describeError(error)}`)
   }
 
-  /** The offer and the record are made in one step, so the offer has every change that was acknowledged. */
+  /**
+   * The offer is built and the sponsorship recorded in one step, so the offer has every change that was
+   * acknowledged.
+   */
   async accept(terms: SponsorTerms, identity: NodeIdentity, copied: Stamp): Promise<SponsorOffer | string> {
     const { cluster, follower, logger } = this.#deps
-    const obstacle = this.#findObstacle(terms)
-    if (obstacle) return obstacle
+    const blocker = this.#findBlocker(terms)
+    if (blocker) return blocker
     if (follower.contains(copied) !== true) return 'its changes have overtaken the transfer'
-    const offer = this.#describe(terms)
+    const offer = this.#buildOffer(terms)
     if (cluster.sponsorships.has(identity.name)) return 'it sponsors another node with this name'
     try {
       await cluster.sponsorships.add(identity)
@@ -69,7 +73,7 @@ export class Sponsor implements Sponsoring {
     return offer
   }
 
-  #describe({ held }: SponsorTerms): SponsorOffer {
+  #buildOffer({ held }: SponsorTerms): SponsorOffer {
     const { cluster, follower, keyring, receipts, time, copy } = this.#deps
     const { position, digest } = follower.applied()
     return {
@@ -84,7 +88,7 @@ export class Sponsor implements Sponsoring {
     }
   }
 
-  #findObstacle({ circumstances, mode, held }: SponsorTerms): string | undefined {
+  #findBlocker({ circumstances, mode, held }: SponsorTerms): string | undefined {
     const { copy, receipts, cluster, isInOutage } = this.#deps
     if (!isInOutage()) return 'it has not detected a Postgres outage'
     if (cluster.registration.isStopping) return 'it is stopping'
@@ -97,21 +101,24 @@ export class Sponsor implements Sponsoring {
     const isSameCluster = held?.cluster === cluster.id
     if (held && !isSameCluster && !held.isEmpty)
       return 'it belongs to a different cluster than the local copy'
-    if (held && isSameCluster && this.#lacks(held)) return 'it is missing changes that this node has had'
+    if (held && isSameCluster && this.#isBehind(held)) return 'it is missing changes that this node has had'
     if (cluster.sponsorships.unregistered.length >= sponsoredMax)
       return `it already sponsors ${sponsoredMax} nodes`
     return undefined
   }
 
-  /** A restart or a full reload leaves this node without the digests of earlier positions. */
-  #lacks({ stamp, seenAt = 0 }: HeldPosition): boolean {
+  /**
+   * Returns true if the data plane has changes that this node lacks. After a restart or a full reload, this
+   * node has no digests of earlier positions, so times are compared instead.
+   */
+  #isBehind({ stamp, seenAt = 0 }: HeldPosition): boolean {
     const isContained = this.#contains(stamp)
     return typeof isContained === 'boolean' ? !isContained : seenAt > this.#deps.time.seenAt
   }
 
   /**
-   * An event has its time before it is committed, so a data plane that lacks only the last transaction can
-   * have seen the log at a later time. The copy keeps that one digest across a restart.
+   * An event gets its timestamp before it is committed, so a data plane that lacks only the last transaction
+   * can have seen the log at a later time. The copy keeps that one digest across a restart.
    */
   #contains(stamp: Stamp): boolean | Promise<boolean> {
     const { copy, follower } = this.#deps

@@ -1,5 +1,6 @@
-// Gets a data plane without a registration a sponsor while the datastore is away. The result is a receipt,
-// with which it starts like any node from its own copy. sponsor.ts is the other side.
+// Finds a sponsor (a control plane that vouches for it) for an unregistered data plane while the datastore is
+// unreachable. The result is a receipt, the on-disk record that lets any node start from its local copy.
+// sponsor.ts is the control plane's side.
 import { ageMs, type Clock, readClocks } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -9,7 +10,7 @@ import type { Receipt } from '../../catalog/local-copy/receipt.ts'
 import type { SavedRegistration } from '../../cluster/delivery/receipts.ts'
 import { type NodeIdentity, sponsoredGeneration } from '../../cluster/membership/registry.ts'
 import type { HeldPosition, RemoteSponsoring, SponsorTerms } from '../../hybrid/sponsoring.ts'
-import { type CopyTransfer, granted } from './copy-transfer.ts'
+import { type CopyTransfer, requireGranted } from './copy-transfer.ts'
 
 export interface SponsoredStartDeps {
   readonly sponsor: RemoteSponsoring
@@ -28,8 +29,8 @@ const relinkGapMs = 5000
 export class SponsoredStart {
   /** Undefined unless a control plane has become the sponsor in this run. */
   sponsorName: string | undefined
-  /** Why the control plane has refused the last attempt. */
-  refusal: string | undefined
+  /** Why the control plane has rejected the last attempt. */
+  rejection: string | undefined
   readonly #deps: SponsoredStartDeps
   #relinkedAtMs = Number.NEGATIVE_INFINITY
 
@@ -39,24 +40,24 @@ export class SponsoredStart {
 
   /**
    * Downloads the control plane's local copy and requests sponsorship. Returns the new receipt, an error
-   * message after a refusal, or undefined without a connection.
-   * @param former  the receipt of the last run
+   * message after a rejection, or undefined without a connection.
+   * @param previous  the receipt of the previous run
    */
-  async withNewCopy(former: Receipt | undefined): Promise<Receipt | string | undefined> {
+  async withNewCopy(previous: Receipt | undefined): Promise<Receipt | string | undefined> {
     const { sponsor, transfer, newIdentity, clock } = this.#deps
-    if (transfer.isPaused) return this.refusal
-    const terms = this.#termsFor(former && heldOf(former))
+    if (transfer.isPaused) return this.rejection
+    const terms = this.#termsFor(previous && heldPositionOf(previous))
     try {
-      const copy = await transfer.run(granted(await sponsor.offer(terms)))
+      const copy = await transfer.run(requireGranted(await sponsor.offer(terms)))
       await copy.adopt()
       return await this.#accept(terms, await newIdentity(), copy)
     } catch (error) {
       this.#onFailed(error)
-      if (this.refusal && clock.monotonic() - this.#relinkedAtMs >= relinkGapMs) {
+      if (this.rejection && clock.monotonic() - this.#relinkedAtMs >= relinkGapMs) {
         this.#relinkedAtMs = clock.monotonic()
         sponsor.tryAnother()
       }
-      return this.refusal
+      return this.rejection
     }
   }
 
@@ -66,16 +67,16 @@ export class SponsoredStart {
    */
   async withOwnCopy(own: Receipt): Promise<Receipt> {
     const { sponsor, newIdentity, logger } = this.#deps
-    const terms = this.#termsFor(heldOf(own))
+    const terms = this.#termsFor(heldPositionOf(own))
     let receipt = own
     try {
-      const { stamp, isSameHistory } = granted(await sponsor.offer(terms))
+      const { stamp, isSameHistory } = requireGranted(await sponsor.offer(terms))
       // A sponsored node waits for its sponsor's position, so it must be able to get there.
       const hasEvents = async () => (await sponsor.eventsAfter(own.stamp)).events.length > 0
       if (!isSameHistory || (stamp.position > own.stamp.position && !(await hasEvents())))
         throw new CopyUnusable('this node has not caught up with it')
       const identity = await newIdentity()
-      // The old generation does not belong to the new name, whatever the control plane answers.
+      // The old generation does not belong to the new name, whatever the control plane replies.
       receipt = { ...own, registration: unregistered(identity, own.registration.credentials.id) }
       return await this.#accept(terms, identity, { id: own.copyId, stamp: own.stamp })
     } catch (error) {
@@ -91,15 +92,17 @@ export class SponsoredStart {
   }
 
   /**
-   * @param identity  has a new name. A row with an old one may have left or expired, and the sponsor could
-   *   not tell it from a newer one.
+   * @param identity  must have a new name. The row of an old name may have left or expired, and the sponsor
+   *   could not distinguish that row from a newer registration.
    */
   async #accept(terms: SponsorTerms, identity: NodeIdentity, copy: CopyVersion): Promise<Receipt> {
     const { sponsor, clock } = this.#deps
-    const askedAt = readClocks(clock)
-    const { cluster, stamp, leaseMs, name } = granted(await sponsor.accept(terms, identity, copy.stamp))
+    const requestedAt = readClocks(clock)
+    const { cluster, stamp, leaseMs, name } = requireGranted(
+      await sponsor.accept(terms, identity, copy.stamp),
+    )
     this.sponsorName = name
-    const leftMs = Math.min(leaseMs, identity.ttlSeconds * 1000) - ageMs(clock, askedAt)
+    const leftMs = Math.min(leaseMs, identity.ttlSeconds * 1000) - ageMs(clock, requestedAt)
     return {
       copyId: copy.id,
       stamp,
@@ -112,11 +115,13 @@ export class SponsoredStart {
 
   #onFailed(error: unknown): void {
     const hasLink = codeOf(error) !== 'datastore-away'
-    this.refusal = hasLink ? `the control plane cannot sponsor this node: ${describeError(error)}` : undefined
+    this.rejection = hasLink
+      ? `the control plane cannot sponsor this node: ${describeError(error)}`
+      : undefined
   }
 }
 
-function heldOf({ registration, stamp, isEmpty = false, seenAt }: Receipt): HeldPosition {
+function heldPositionOf({ registration, stamp, isEmpty = false, seenAt }: Receipt): HeldPosition {
   return { cluster: registration.credentials.id, stamp, isEmpty, seenAt }
 }
 

@@ -21,7 +21,10 @@ import type { LostChanges } from './lost-changes.ts'
 import type { Resumed, Resumption } from './resumption.ts'
 
 export interface StartSteps {
-  /** Checks and migrates the schema before a registration. It is repeated while Postgres is away or busy. */
+  /**
+   * Checks and migrates the schema before a registration. It is repeated while Postgres is unreachable or
+   * busy.
+   */
   readonly prepare?: () => Promise<void>
   /**
    * Takes the place of `prepare` after a start from the copy, and is repeated while it throws. It must not
@@ -29,12 +32,15 @@ export interface StartSteps {
    * restored.
    */
   readonly checkSchema?: () => Promise<void>
-  /** Called after each attempt that has failed. The start ends if it throws. Default: throws the error. */
+  /**
+   * Called after each attempt that has failed. Startup is aborted if it throws. Default: throws the error.
+   */
   readonly onWaiting?: (delay: Delay) => void | Promise<void>
   /**
-   * Called repeatedly while Postgres is away or busy between the registration and the end of the first load.
+   * Called repeatedly while Postgres is unreachable or busy between the registration and the end of the first
+   * load.
    */
-  readonly onLoadStalled?: (error: unknown, obstacle?: string) => Promise<void>
+  readonly onLoadStalled?: (error: unknown, blocker?: string) => Promise<void>
   /** Called after a start from the copy, once Postgres is back and the node has registered again. */
   readonly onReturned?: () => void
   /** Called after a start from the copy, if Postgres returns with rows that this version must not serve. */
@@ -45,8 +51,11 @@ export interface Delay {
   /** Why Postgres cannot be used. */
   readonly error: unknown
   /** Why the copy cannot be used; undefined if the node keeps no copy. */
-  readonly obstacle: string | undefined
-  /** True if the node has resumed its life, so that other nodes may remove the obstacle. */
+  readonly blocker: string | undefined
+  /**
+   * True if the node has resumed its registration, so that other nodes may send it the changes that it is
+   * missing.
+   */
   readonly isCatchingUp: boolean
 }
 
@@ -108,21 +117,21 @@ export class Startup {
         const found = await this.#deps.resumption?.load()
         this.#requireRunning()
         if (typeof found === 'object') return this.#resume(found, error, resources, steps)
-        await this.#wait({ error, obstacle: found, isCatchingUp: false }, steps)
+        await this.#wait({ error, blocker: found, isCatchingUp: false }, steps)
       }
     }
   }
 
   /**
-   * The order matters. Events before the registration are part of the load, and writers after it know this
-   * node.
+   * The order matters. Events before the registration are part of the load, and writers after it wait for
+   * this node.
    */
   async #join(resources: CleanupStack, steps: StartSteps): Promise<Address> {
     const { cluster, pull, resumption } = this.#deps
     await steps.prepare?.()
-    const kept = await resumption?.loadKept()
-    if (kept) return this.#joinWithCopy(kept, resources, steps)
-    await this.#checkBeforeVoiding()
+    const resumed = await resumption?.loadWithDatastore()
+    if (resumed) return this.#joinWithCopy(resumed, resources, steps)
+    await this.#checkBeforeRegistering()
     this.#requireRunning()
     const bound = await cluster.registration.start(resources)
     await this.#load(steps)
@@ -131,11 +140,11 @@ export class Startup {
   }
 
   /**
-   * A registration voids the receipt of the last run. If it hangs, as without a synchronous standby, or if
-   * the load after it fails, the node has neither Postgres nor its copy.
-   * And only the receipt knows which changes the node had confirmed.
+   * A registration invalidates the previous run's receipt, without which the node cannot start from its copy.
+   * If it hangs, as without a synchronous standby, or if the load after it fails, the node has neither
+   * Postgres nor its copy. Also, only the receipt records which changes the node had confirmed.
    */
-  async #checkBeforeVoiding(): Promise<void> {
+  async #checkBeforeRegistering(): Promise<void> {
     const { resumption, registry, requireLoadable, lostChanges } = this.#deps
     const receipt = await resumption?.receipts.previous()
     if (!receipt) return
@@ -164,7 +173,8 @@ export class Startup {
     steps: StartSteps,
   ): Promise<Address> {
     const { cluster, registry, follower, pull, events, clock, resumption } = this.#deps
-    // A registration that hangs may commit later, and would end the life that the node resumes meanwhile.
+    // A registration that hangs may commit later, and would end the registration that the node resumes
+    // meanwhile.
     await registry.requireWritable()
     this.#requireRunning()
     const bound = await cluster.registration.start(resources, life)
@@ -177,24 +187,24 @@ export class Startup {
       await waitAtMost(clock, retryMs, catchingUp)
       this.#requireRunning()
       const error = isCurrent ? await this.#checkTables() : asStartDelay(follower.failure)
-      const obstacle = resumption?.obstacle
+      const blocker = resumption?.blocker
       if (!error && isCurrent) break
-      if (error && !obstacle) {
+      if (error && !blocker) {
         pull.markUnreachable(error)
         this.#beginFromCopy(error)
-        void this.#runSkipped(resources, steps, () => catchingUp)
+        void this.#runSkippedSteps(resources, steps, () => catchingUp)
         break
       }
-      if (isCurrent) await this.#wait({ error, obstacle, isCatchingUp: false }, steps)
-      else if (error) await steps.onLoadStalled?.(error, obstacle)
+      if (isCurrent) await this.#wait({ error, blocker, isCatchingUp: false }, steps)
+      else if (error) await steps.onLoadStalled?.(error, blocker)
     }
     this.#requireRunning()
-    // An earlier heartbeat could give a new lease to a copy of another history.
+    // An earlier heartbeat could give a new lease to a copy whose history differs from the datastore's.
     resources.use('pull', pull).start()
     return bound
   }
 
-  /** Returns the error that delays the start; undefined once the whole tables are as in Postgres. */
+  /** Returns the error that delays the start; undefined once the preloaded tables match Postgres. */
   async #checkTables(): Promise<unknown> {
     return this.#deps.resumption
       ?.checkTables()
@@ -209,7 +219,7 @@ export class Startup {
     const { cluster, follower, resumption } = this.#deps
     await follower.resume(stamp, cluster.registration.savedRegistration?.life)
     // The log ends before the receipt's position, so it has lost changes.
-    if (resumption?.owed) await this.#reload().catch(() => undefined)
+    if (resumption?.catchUpTarget) await this.#reload().catch(() => undefined)
   }
 
   async #resume(
@@ -230,16 +240,16 @@ export class Startup {
     )
     resources.use('pull', pull).start()
     await caughtUp
-    void this.#runSkipped(resources, steps, () => this.#registerAgain())
-    for (let obstacle = this.#findObstacle(); obstacle; obstacle = this.#findObstacle())
-      await this.#wait({ error, obstacle, isCatchingUp: true }, steps)
+    void this.#runSkippedSteps(resources, steps, () => this.#registerAgain())
+    for (let blocker = this.#findBlocker(); blocker; blocker = this.#findBlocker())
+      await this.#wait({ error, blocker, isCatchingUp: true }, steps)
     if (this.#phase === 'serving') return bound
     this.#beginFromCopy(error)
     return bound
   }
 
   /**
-   * Resolves once a data plane has all that its control plane can give it. Only Postgres can tell where the
+   * Resolves once a data plane has all that its control plane can give it. Only Postgres can report where the
    * log ends, so in an outage the follower goes on until a read fails.
    */
   async #followControlPlane(atEndOfLog: Promise<void>): Promise<void> {
@@ -259,10 +269,10 @@ export class Startup {
     logger.warn('started from the local copy', { position: follower.applied().position, error })
   }
 
-  #findObstacle(): string | undefined {
+  #findBlocker(): string | undefined {
     const { excluded } = this.#deps.cluster.registration
     if (excluded) return excluded.reason
-    if (this.#phase === 'catching-up') return this.#deps.resumption?.obstacle
+    if (this.#phase === 'catching-up') return this.#deps.resumption?.blocker
     return this.#phase === 'reloading'
       ? 'the node is loading from the database, which has just become available'
       : undefined
@@ -272,7 +282,11 @@ export class Startup {
    * Completes a start from the copy once Postgres is back. Never rejects.
    * @param rejoin  runs after the check of the schema
    */
-  async #runSkipped(resources: CleanupStack, steps: StartSteps, rejoin: () => Promise<void>): Promise<void> {
+  async #runSkippedSteps(
+    resources: CleanupStack,
+    steps: StartSteps,
+    rejoin: () => Promise<void>,
+  ): Promise<void> {
     const { checkSchema, onReturned, onOutdated } = steps
     // The skipped steps end before the node leaves.
     resources.defer('skipped steps', () => this.#stopping.abort())

@@ -1,5 +1,5 @@
-// Tells the health monitor about upstreams and their targets. It gets each change before the workers do, so
-// that these find the addresses of a new upstream with their first request to it.
+// Feeds upstreams and their targets to the health monitor. The monitor gets each change before the workers
+// do, so that the addresses of a new upstream are known by the first request to it.
 
 import type { Row } from '../../base/json.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
@@ -40,11 +40,11 @@ export class UpstreamFeed implements ChangeListener {
   }
 
   onVaultFilesChanged(): void {
-    const ids = this.#withCertificates()
+    const ids = this.#upstreamIdsWithClientCertificate()
     if (ids.length > 0) this.#update(new Set(ids), false)
   }
 
-  #withCertificates(): string[] {
+  #upstreamIdsWithClientCertificate(): string[] {
     return [...this.#upstreams.values()].filter((row) => row.client_certificate).map(({ id }) => id)
   }
 
@@ -67,7 +67,7 @@ export class UpstreamFeed implements ChangeListener {
         changed.add(id)
       } else if (entity === targets.name) {
         const target = row as TargetRow | null
-        for (const one of [this.#targets.get(id), target]) if (one) changed.add(one.upstream)
+        for (const version of [this.#targets.get(id), target]) if (version) changed.add(version.upstream)
         if (target) this.#targets.insert(target)
         else this.#targets.remove(id)
       } else if (entity === certificates.name) {
@@ -77,7 +77,7 @@ export class UpstreamFeed implements ChangeListener {
       } else if (entity === vaults.name) {
         if (row) this.#vaults.insert(row)
         else this.#vaults.remove(id)
-        for (const upstream of this.#withCertificates()) changed.add(upstream)
+        for (const upstream of this.#upstreamIdsWithClientCertificate()) changed.add(upstream)
       }
     }
     if (changed.size > 0) this.#update(changed, patches.some(isRerouting))

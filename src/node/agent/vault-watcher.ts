@@ -1,6 +1,6 @@
 // Keeps the files of the vault `fs` in memory, and reads them again while the node runs.
 //
-// Only this class remembers former values. So all threads agree on them, also a worker that starts later.
+// Only this class remembers previous values. So all threads agree on them, even a worker that starts later.
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
@@ -29,7 +29,7 @@ export interface VaultWatcherOptions {
   readonly logger: Logger
 }
 
-/** Polling also sees a swapped link and a network file system, which `fs.watch` misses. */
+/** Polling also sees a swapped symlink and a network file system, which `fs.watch` misses. */
 const intervalMs = 1000
 /** A large or slow folder is read less often, so that reading takes a twentieth of the time. */
 const pauseFactor = 20
@@ -48,18 +48,19 @@ export class VaultWatcher {
     this.#files = { folder: options.folder, realFolder: options.folder, texts: new Map() }
   }
 
-  /** Another object after each change. */
+  /** Returns a new object after each change. */
   get files(): VaultFiles {
     return this.#files
   }
 
   get problems(): RowProblem[] {
     const { folder, texts } = this.#files
-    return [...(this.#reading?.faults ?? [])].flatMap(([path, fault]) => {
-      const isKept = fault.keepsPrevious && texts.keys().some((file) => pathBelow(path, file) !== undefined)
-      // Perhaps nothing refers to the file. An entity that does has a problem of its own, with this reason.
-      if (fault.keepsPrevious && !isKept && path !== '') return []
-      const reason = `${join(folder, path)} ${fault.reason}${isKept ? '; its previous content stays in use' : ''}`
+    return [...(this.#reading?.faults ?? [])].flatMap(([path, failure]) => {
+      const isKept = failure.keepsPrevious && texts.keys().some((file) => pathBelow(path, file) !== undefined)
+      // Perhaps nothing refers to the file. An entity that does refer to it reports its own problem, with
+      // this reason.
+      if (failure.keepsPrevious && !isKept && path !== '') return []
+      const reason = `${join(folder, path)} ${failure.reason}${isKept ? '; its previous content stays in use' : ''}`
       return { entity: 'settings', id: 'vault_fs_prefix', name: null, field: null, closes: false, reason }
     })
   }
@@ -86,22 +87,27 @@ export class VaultWatcher {
       const reading = await this.#read()
       pauseMs = Math.min(Math.max(intervalMs, pauseFactor * (clock.monotonic() - startMs)), intervalMsMax)
       if (isDeepStrictEqual(reading, this.#reading)) continue
-      await this.#follow(reading).catch((error) => logger.error('files of the vault not applied', { error }))
+      await this.#applyChange(reading).catch((error) =>
+        logger.error('files of the vault not applied', { error }),
+      )
     }
   }
 
-  /** The settings refuse a keyring's file in the folder, but a copy or a hard link can appear at any time. */
+  /**
+   * Settings validation rejects a keyring file inside the folder, but a copy or a hard link can appear at any
+   * time.
+   */
   async #read(): Promise<FolderReading> {
     const reading = await readVaultFolder(this.#options.folder)
     const keys = this.#options.keyringKeys().map((key) => key.replace(/=+$/, ''))
     const withKeys = [...reading.texts].filter(([, text]) => keys.some((key) => text.includes(key)))
     const paths = withKeys.map(([path]) => path)
-    const fault = { reason: 'contains a keyring key', keepsPrevious: false }
-    return this.#withoutRefused(withFault(reading, paths, fault))
+    const failure = { reason: 'contains a keyring key', keepsPrevious: false }
+    return this.#withoutRejectedValues(withFailure(reading, paths, failure))
   }
 
-  /** A file keeps a value that a plugin accepts, rather than take one that the plugin would run without. */
-  #withoutRefused(reading: FolderReading): FolderReading {
+  /** If a plugin would reject a file's new value and so run without it, the file keeps its previous value. */
+  #withoutRejectedValues(reading: FolderReading): FolderReading {
     const { catalog, plugins } = this.#options
     const { texts } = this.#files
     if (texts.entries().every(([path, text]) => (reading.texts.get(path) ?? text) === text)) return reading
@@ -111,20 +117,20 @@ export class VaultWatcher {
     for (const { name, config, enabled } of catalog.rows(gatewayTables.plugins)) {
       if (enabled === false || !isObject(config)) continue
       const lackingIn = (vaults: Vaults) => vaults.findLacking(config, fields.get(String(name)))
-      const refused = lackingIn(after).filter((reference) => !lackingIn(before).includes(reference))
-      const paths = refused.flatMap((reference) => after.read(reference).file ?? [])
+      const rejected = lackingIn(after).filter((reference) => !lackingIn(before).includes(reference))
+      const paths = rejected.flatMap((reference) => after.read(reference).file ?? [])
       const reason = `has a value that the ${name} plugin rejects`
-      if (paths.length > 0) usable = withFault(usable, paths, { reason, keepsPrevious: true })
+      if (paths.length > 0) usable = withFailure(usable, paths, { reason, keepsPrevious: true })
     }
     return usable
   }
 
-  async #follow(first: FolderReading): Promise<void> {
-    const reading = await this.#settle(first)
+  async #applyChange(first: FolderReading): Promise<void> {
+    const reading = await this.#readUntilStable(first)
     if (this.#stopping.signal.aborted || isDeepStrictEqual(reading, this.#reading)) return
-    const next = { ...reading, texts: withFormerTexts(reading, this.#files.texts) }
+    const next = { ...reading, texts: withPreviousContents(reading, this.#files.texts) }
     const changed = differingPaths(this.#files.texts, next.texts)
-    this.#files = { ...next, previousPairs: this.#findFormerPairs(next) }
+    this.#files = { ...next, previousPairs: this.#findPreviousPairs(next) }
     this.#reading = reading
     this.#options.onChange()
     if (changed.length > 0) this.#options.logger.info('files of the vault read again', { files: changed })
@@ -134,26 +140,29 @@ export class VaultWatcher {
    * Kubernetes can swap all files in the middle of the first read, so a third one decides. A file that still
    * differs must not hold up the others.
    */
-  async #settle(first: FolderReading): Promise<FolderReading> {
+  async #readUntilStable(first: FolderReading): Promise<FolderReading> {
     const readLater = () =>
       this.#options.clock.sleep(settleMs, this.#stopping.signal).then(() => this.#read())
     const second = await readLater()
     if (isDeepStrictEqual(first, second)) return second
     const third = await readLater()
-    const restless = differingPaths(second.texts, third.texts)
-    return withFault(third, restless, { reason: 'is being written', keepsPrevious: true })
+    const stillChanging = differingPaths(second.texts, third.texts)
+    return withFailure(third, stillChanging, { reason: 'is being written', keepsPrevious: true })
   }
 
-  /** A certificate and its key are two files, which are seldom replaced at the same moment. */
-  #findFormerPairs(next: VaultFiles): Map<string, PemPair> {
+  /**
+   * A certificate and its key are two files, which are seldom replaced at the same moment. Maps each new pair
+   * that is unusable to the previous pair, which stays in use.
+   */
+  #findPreviousPairs(next: VaultFiles): Map<string, PemPair> {
     const [before, after] = [this.#vaultsWith(this.#files), this.#vaultsWith(next)]
     const previousPairs = new Map<string, PemPair>()
     for (const row of this.#options.catalog.rows(gatewayTables.certificates)) {
       for (const fields of pairFields) {
-        const [was, is] = [before.readPair(row, fields), after.readPair(row, fields)]
-        const former = was && (this.#files.previousPairs?.get(pairKey(was)) ?? was)
-        if (!is || !former || pairKey(is) === pairKey(former)) continue
-        if (!canServe(is) && canServe(former)) previousPairs.set(pairKey(is), former)
+        const [oldPair, newPair] = [before.readPair(row, fields), after.readPair(row, fields)]
+        const previous = oldPair && (this.#files.previousPairs?.get(pairKey(oldPair)) ?? oldPair)
+        if (!newPair || !previous || pairKey(newPair) === pairKey(previous)) continue
+        if (!canServe(newPair) && canServe(previous)) previousPairs.set(pairKey(newPair), previous)
       }
     }
     return previousPairs
@@ -167,27 +176,30 @@ export class VaultWatcher {
   }
 }
 
-/** A chain that is cut off after its first certificate still fits the key. */
+/** A chain that is cut off after its first certificate still matches the key. */
 function canServe(pair: PemPair): boolean {
   return isKeyPair(pair) && tlsRejectionReason(pair[0]) === undefined
 }
 
-function withFault(reading: FolderReading, paths: readonly string[], fault: PathError): FolderReading {
+function withFailure(reading: FolderReading, paths: readonly string[], failure: PathError): FolderReading {
   const [texts, faults] = [new Map(reading.texts), new Map(reading.faults)]
   for (const path of paths) {
     texts.delete(path)
-    if (!faults.has(path)) faults.set(path, fault)
+    if (!faults.has(path)) faults.set(path, failure)
   }
   return { ...reading, texts, faults }
 }
 
-function withFormerTexts({ texts, faults }: FolderReading, former: VaultFiles['texts']): Map<string, string> {
+function withPreviousContents(
+  { texts, faults }: FolderReading,
+  previous: VaultFiles['texts'],
+): Map<string, string> {
   const isKept = (path: string) => {
     const segments = path.split('/')
     const above = segments.map((_, length) => segments.slice(0, length).join('/'))
     return [path, ...above].some((one) => faults.get(one)?.keepsPrevious)
   }
-  return new Map([...[...former].filter(([path]) => isKept(path)), ...texts])
+  return new Map([...[...previous].filter(([path]) => isKept(path)), ...texts])
 }
 
 function differingPaths(one: VaultFiles['texts'], other: VaultFiles['texts']): string[] {

@@ -32,7 +32,7 @@ const nodeStatus = z.object({
   uptimeMs: z.number(),
   /** False while the node starts or stops. */
   ready: z.boolean(),
-  /** Why the start does not go on; missing unless the node waits for the datastore. */
+  /** Why startup is blocked; missing unless the node is waiting for the datastore. */
   waitsFor: z.string().exactOptional(),
   /** Last applied position of the log; null before the first load. */
   position: z.int().nullable(),
@@ -43,7 +43,7 @@ const nodeStatus = z.object({
   /** Description without secrets. */
   datastore: z.string(),
   datastoreAnswers: z.boolean(),
-  /** Only a data plane has it: the name of its control plane, or why it has none. */
+  /** Only on a data plane: the name of its control plane (`carrier`), or why it is not connected to one. */
   link: z
     .object({
       carrier: z.string().exactOptional(),
@@ -52,24 +52,24 @@ const nodeStatus = z.object({
     .exactOptional(),
   /** Only on a data plane that is not registered yet. Null if it has restarted since it got its sponsor. */
   sponsor: z.string().nullable().exactOptional(),
-  /** The unregistered data planes for which this node stands in. */
+  /** The unregistered data planes that this node sponsors (vouches for during an outage). */
   sponsored: z.array(z.string()).exactOptional(),
-  /** Why the node cannot use a server that answers, or can only read it. */
+  /** Why the node cannot use a database server that is reachable, or can only read from it. */
   datastoreFault: z.object({ condition: z.string(), message: z.string(), hint: z.string() }).exactOptional(),
-  /** Why the node answers all requests with 503: it cannot register. A restart does not mend that. */
+  /** Why the node responds to all requests with 503: it cannot register. A restart does not fix that. */
   excluded: z.object({ message: z.string(), hint: z.string().exactOptional() }).exactOptional(),
   /** Time since the node last confirmed that it misses no change; null if it has not since it loaded. */
   freshnessMs: z.number().nullable().exactOptional(),
   copy: copyState.exactOptional(),
-  /** Missing until the datastore has told it. */
+  /** How far back the change history goes. Missing until it has been read from the datastore. */
   history: logReach.exactOptional(),
-  /** Stored rows that the node can't run, and certificates that end. */
+  /** Stored rows that the node can't run, and certificates that have expired or expire soon. */
   problems: z.array(rowProblem).readonly().exactOptional(),
-  /** Missing unless it was asked for by `comparesAccess`. */
+  /** Missing unless requested with `comparesAccess`. */
   accessDifferences: z.array(accessDifference).exactOptional(),
-  /** Other running nodes that advertise the address of this one. Asked for by `comparesAccess`, too. */
+  /** Other running nodes that advertise the address of this one. Requested with `comparesAccess`, too. */
   sameAddress: z.array(z.string()).exactOptional(),
-  /** Other nodes that cannot run a row. Asked for by `comparesAccess`, too. */
+  /** Other nodes that cannot run a row. Requested with `comparesAccess`, too. */
   unableNodes: z.array(degradedNode).exactOptional(),
   /** True if a supervisor or a container may own the process. */
   foreground: z.boolean().exactOptional(),
@@ -86,7 +86,7 @@ const reloaded = z.object({
   restart: z.array(z.string()),
   /** Custom plugins whose code changed. */
   plugins: z.array(z.string()).exactOptional(),
-  /** The file of settings that the node has read; null if it was started without one. */
+  /** The configuration file that the node has read; null if it was started without one. */
   path: z.string().nullable().exactOptional(),
 })
 export type Reloaded = z.infer<typeof reloaded>
@@ -94,7 +94,7 @@ export type Reloaded = z.infer<typeof reloaded>
 /** Versions up to 0.2.0 reply with nothing. */
 const stopping = z
   .object({
-    /** True if the node announces no leave. */
+    /** True if the node stays registered instead of leaving the cluster. */
     pauses: z.boolean(),
     /** Time for which the node still accepts requests. */
     delayMs: z.number().exactOptional(),
@@ -103,8 +103,8 @@ const stopping = z
 export type Stopping = z.infer<typeof stopping>
 
 /**
- * With `triesLogin`, the node first tries whether Postgres accepts its login. With `comparesAccess`, it asks
- * the other nodes for their access settings. Probes of health do without both.
+ * With `triesLogin`, the node first tests whether Postgres accepts its login. With `comparesAccess`, it
+ * queries the other nodes for their access settings. Health probes use neither.
  */
 const statusParams = z
   .object({ triesLogin: z.boolean().optional(), comparesAccess: z.boolean().optional() })
@@ -121,16 +121,18 @@ export const hello = z.object({ token: z.string(), protocol: z.literal(1) })
 /** A node's result in `troop cluster verify`: its consistency report, or an error message. */
 export type VerifyReport = { readonly value: ConsistencyReport } | { readonly error: string }
 
-/** The node is on this machine: one that takes longer hangs or is gone. */
+/** The node is on this machine: if it takes longer, it is hung or has exited. */
 const connectTimeoutMs = 5000
 const replyTimeoutMs = 5000
 /** Every worker loads and checks new plugins. */
 const reloadTimeoutMs = 60_000
-/** For replies of all nodes. The test of reachability takes the longest: up to 20 s beside a silent node. */
+/**
+ * For replies of all nodes. The reachability test takes the longest: up to 20 s if a node does not respond.
+ */
 const clusterTimeoutMs = 25_000
 /** The steps of a rotation take up to 42 s, after the datastore has stored the key. */
 const rotateTimeoutMs = 90_000
-/** Each removal is a transaction, and a cut site can leave a thousand failed nodes. */
+/** Each removal is a transaction, and a disconnected site can leave a thousand failed nodes. */
 const removalTimeoutMs = 300_000
 
 export interface ControlCommand {
@@ -138,28 +140,30 @@ export interface ControlCommand {
   readonly reply: z.ZodType
   /** Default: `replyTimeoutMs`. A `limitMs` among the parameters is added to it. */
   readonly timeoutMs?: number
-  /** True if a node takes the command while it starts. */
-  readonly isEarly?: boolean
+  /** True if a node accepts the command while it starts. */
+  readonly isAllowedDuringStartup?: boolean
 }
 
 /** The commands that a node executes for the command line. */
 export const controlCommands = {
-  status: { params: statusParams, reply: nodeStatus, isEarly: true },
+  status: { params: statusParams, reply: nodeStatus, isAllowedDuringStartup: true },
   /** Changes nothing if it fails. */
   reload: { reply: reloaded, timeoutMs: reloadTimeoutMs },
   /** Begins to stop the node, and returns once it has decided whether it leaves the cluster. */
-  stop: { reply: stopping, isEarly: true },
+  stop: { reply: stopping, isAllowedDuringStartup: true },
   /** Like `stop`, after `proxy.drain_delay` has passed and open requests have finished. */
-  quit: { reply: stopping, isEarly: true },
-  /** Says what `stop` would decide now. */
+  quit: { reply: stopping, isAllowedDuringStartup: true },
+  /** Returns true if `stop` would keep the node registered now, instead of leaving the cluster. */
   wouldPause: { reply: z.boolean() },
-  /** A data plane refuses it, as it does all commands about other nodes. */
+  /**
+   * Returns each node's log position. A data plane rejects this command, like all commands about other nodes.
+   */
   positions: { reply: clusterPositions, timeoutMs: clusterTimeoutMs },
   /** Takes the place of `positions` on a data plane, and lists only that node. */
   ownPosition: { reply: clusterPositions, timeoutMs: clusterTimeoutMs },
   /** Measures each pair of nodes in both directions. */
   reachability: { reply: z.array(nodeReachability).readonly(), timeoutMs: clusterTimeoutMs },
-  /** Says what would happen to a request. */
+  /** Reports what would happen to a request. */
   explain: { params: requestToExplain, reply: requestExplanation, timeoutMs: clusterTimeoutMs },
   /** Compares the cached data of every node with the datastore. */
   verify: { params: verifyRequest, reply: nodeReplies.transform(parseReports), timeoutMs: clusterTimeoutMs },
@@ -167,7 +171,7 @@ export const controlCommands = {
   compareCopies: { params: copyStepRequest, reply: copyStep, timeoutMs: clusterTimeoutMs },
   /** Removes a node from the cluster; with `prune` from the member list too. False if it is unknown. */
   forceLeave: { params: z.object({ name: z.string().min(1), prune: z.boolean() }), reply: z.boolean() },
-  /** Removes the failed nodes that are silent, and returns all failed ones. */
+  /** Removes the failed nodes that do not respond, and returns all failed ones. */
   removeFailed: { params: z.object({ prune: z.boolean() }), reply: failedNodes, timeoutMs: removalTimeoutMs },
   /** Replaces the cluster key in the datastore, and on all nodes. */
   rotateKey: { reply: keyHolders, timeoutMs: rotateTimeoutMs },
@@ -194,7 +198,7 @@ export const replyBytesMax = 8 << 20
 /**
  * Connects to a node and authenticates.
  * @param file  address and token, written by the node
- * @throws {ControlAway} if the node does not answer
+ * @throws {ControlAway} if the node does not respond
  * @throws {ControlRefused} if this user may not read the token; a RemoteError with the same code if it is
  *   wrong
  */

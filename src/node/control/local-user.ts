@@ -1,11 +1,11 @@
-// Names the person who runs a command on a node's machine, for the history. The name is signed with the
-// control token, which only that machine's administrators can read, so the holder of an Admin token cannot
-// write under another name.
+// Identifies the person who runs a command on a node's machine, for the change history. The name is signed
+// with the control token, which only that machine's administrators can read, so the holder of an Admin token
+// cannot write under another name.
 import { createHmac } from 'node:crypto'
 import { hostname, userInfo } from 'node:os'
 import { sameToken } from './token.ts'
 
-/** Returns a name such as `root on gw-1`. Under sudo, it names the user who called sudo. */
+/** Returns a name such as `root on gw-1`. Under sudo, this is the user who called sudo. */
 export function localUser(env = process.env): string {
   return `${env.SUDO_USER || userName()} on ${hostname()}`
 }

@@ -1,4 +1,4 @@
-// Asks a node whether it serves. Health checks do so every few seconds, so this client does without
+// Checks whether a node is serving. Health checks run every few seconds, so this client does not import
 // control.ts, whose schemas take longer to load than Node takes to start.
 import { readFile } from 'node:fs/promises'
 import { connect, type Socket } from 'node:net'
@@ -10,7 +10,7 @@ import type { NodeStatus } from './control.ts'
 import { ControlAway } from './errors.ts'
 import type { ControlAccess } from './token.ts'
 
-/** The node is on this machine, so one that takes longer hangs. */
+/** The node is on this machine, so it is hung if it takes longer. */
 const replyTimeoutMs = 5000
 /** A status has a few kilobytes, and more with many problems. */
 const frameBytesMax = 8 << 20
@@ -24,7 +24,7 @@ interface Reply {
 /**
  * @param file  address and token, written by the node
  * @returns  undefined if no node has written its address there
- * @throws {ControlAway} if the node does not answer
+ * @throws {ControlAway} if the node does not respond
  */
 export async function isServing(file: string, clock: Clock): Promise<boolean | undefined> {
   const text = await ifExists(readFile(file, 'utf8'))

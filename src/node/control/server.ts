@@ -15,7 +15,7 @@ export interface ControlServerOptions {
   readonly listen: Address
   readonly token: string
   readonly methods: ControlMethods
-  /** Throws while the node takes only `status`, `stop` and `quit`. */
+  /** Throws while the node is starting and accepts only `status`, `stop` and `quit`. */
   readonly requireStarted: () => void
   readonly logger: Logger
   readonly clock: Clock
@@ -61,16 +61,16 @@ export async function createControlServer(options: ControlServerOptions): Promis
 /** The first call must be `hello` with the token. */
 function serve(socket: Socket, options: ControlServerOptions): RpcConnection {
   const { token, methods, requireStarted, logger, clock } = options
-  let welcome = false
+  let isAuthenticated = false
   const connection = new RpcConnection(socket.setNoDelay(true), {
     clock,
     // Enough for any command, and a limit for unauthenticated clients.
     frameBytesMax: 64 << 10,
     replyBytesMax: replyBytesMax,
     handle: (method, params) => {
-      if (!welcome) {
-        welcome = isWelcome(method, params, token)
-        if (welcome) return {}
+      if (!isAuthenticated) {
+        isAuthenticated = isValidHello(method, params, token)
+        if (isAuthenticated) return {}
         logger.warn('control connection refused: wrong token')
         // Closes after the reply was sent.
         queueMicrotask(() => void connection.stop())
@@ -78,18 +78,18 @@ function serve(socket: Socket, options: ControlServerOptions): RpcConnection {
       }
       const command = commands.get(method)
       if (!command) throw new ControlUnknown(method)
-      if (!command.isEarly) requireStarted()
+      if (!command.isAllowedDuringStartup) requireStarted()
       return methods[method as keyof ControlMethods](command.params?.parse(params) as never)
     },
   })
   const timer = clock.after(helloTimeoutMs, () => {
-    if (!welcome) void connection.stop()
+    if (!isAuthenticated) void connection.stop()
   })
   void connection.closed.then(() => timer.cancel())
   return connection
 }
 
-function isWelcome(method: string, params: unknown, token: string): boolean {
-  const said = hello.safeParse(params)
-  return method === 'hello' && said.success && sameToken(said.data.token, token)
+function isValidHello(method: string, params: unknown, token: string): boolean {
+  const parsed = hello.safeParse(params)
+  return method === 'hello' && parsed.success && sameToken(parsed.data.token, token)
 }

@@ -1,6 +1,6 @@
 // The file with the address and token of a node's control port. Read access to it permits all commands.
-// It also holds the id of the node's local copy, and then outlasts the node: see `Seal` in
-// catalog/local-copy/receipt-file.ts.
+// It also holds the id of the node's local copy, in which case the file remains after the node stops: see
+// `Seal` in catalog/local-copy/receipt-file.ts.
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { z } from 'zod'
@@ -17,9 +17,9 @@ export interface ControlAccess {
 
 const controlAccess = z.object({ address: z.string(), token: z.string().regex(/^[0-9a-f]{64}$/) })
 
-const sealed = z.object({ copy: z.string() })
+const withCopyId = z.object({ copy: z.string() })
 
-export function makeToken(random: Random): string {
+export function generateToken(random: Random): string {
   return random.hex(32)
 }
 
@@ -51,7 +51,7 @@ export async function readControlAccess(path: string): Promise<ControlAccess | u
   if (text === undefined) return undefined
   try {
     const contents: unknown = JSON.parse(text)
-    return sealed.strict().safeParse(contents).success ? undefined : controlAccess.parse(contents)
+    return withCopyId.strict().safeParse(contents).success ? undefined : controlAccess.parse(contents)
   } catch {
     throw new ControlRefused(`${path} does not contain a control token`)
   }
@@ -60,7 +60,7 @@ export async function readControlAccess(path: string): Promise<ControlAccess | u
 /** Returns undefined if the file has no id of a copy, or cannot be read. */
 export async function readCopyId(path: string): Promise<string | undefined> {
   try {
-    return sealed.parse(JSON.parse(await readFile(path, 'utf8'))).copy
+    return withCopyId.parse(JSON.parse(await readFile(path, 'utf8'))).copy
   } catch {
     return undefined
   }

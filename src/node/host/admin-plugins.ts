@@ -1,4 +1,5 @@
-// The loaded plugins as the Admin APIs and the reports of lost changes need them.
+// Derives from the loaded plugins what the Admin APIs and the lost-change reports need: plugin types and
+// redaction rules.
 
 import type { GatewayAdminOptions } from '../../admin/kong3/admin.ts'
 import type { ConfigurationFields } from '../../admin/server/redaction.ts'
@@ -13,8 +14,8 @@ import { maskedConfig } from '../../proxy/forecast/masked-config.ts'
 import { entitiesOf, pluginTypes, routePlugins } from './plugins.ts'
 
 /**
- * Returns the options of Kong 3's Admin API that follow from the loaded plugins. The test bench uses them,
- * too.
+ * Returns the options of Kong 3's Admin API that follow from the loaded plugins. The plugin test bench uses
+ * them, too.
  */
 export function gatewayPluginOptions(
   plugins: readonly Plugin[],
@@ -27,14 +28,15 @@ export function gatewayPluginOptions(
 }
 
 /**
- * Events show the configurations of routes' plugins as `explain` does; of an unknown plugin, only the names.
+ * Returns the redaction rules for plugin configurations in change events. They are masked as in `explain`;
+ * for an unknown plugin, only the field names are shown.
  */
 export function configurationFields(plugins: readonly Plugin[]): ConfigurationFields {
   const { name: table, fields } = gatewayTables.plugins
   return {
     table,
     fieldsOf({ name }, isReader) {
-      const plugin = plugins.find((one) => one.name === name)
+      const plugin = plugins.find((candidate) => candidate.name === name)
       if (!plugin) return fields
       const redact = (config: Json) => (isObject(config) ? maskedConfig(plugin, config, isReader) : mask)
       return { ...fields, config: { type: 'table', redact } }

@@ -1,4 +1,5 @@
-// Describes a node for the comparison with its receipt, which decides whether it may start from its copy.
+// Describes a node that wants to start from its local copy (the applicant). The description is compared with
+// the receipt, the record that the previous run left on disk, to decide whether the copy may be used.
 import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
 import { formatAddress } from '../../base/net/address.ts'
@@ -18,6 +19,9 @@ export function keepsCopy(config: Config): boolean {
   return !runsEmbedded(config) && config['cluster.start_without_postgres'] !== 'never'
 }
 
+/**
+ * In mode `counted`, the node starts without Postgres only while writes still wait for its acknowledgement.
+ */
 export function modeOf(config: Config): StartingNode['mode'] {
   return config['cluster.start_without_postgres'] === 'always' ? 'always' : 'counted'
 }
@@ -32,10 +36,11 @@ export async function applicantOf(config: Config): Promise<Omit<StartingNode, 'c
 }
 
 /**
- * Each custom plugin has its own entry, so that a node can start without one of them.
- * @param datastore  its description
+ * Returns the fingerprint that must match for a local copy to be reused. Each custom plugin has its own
+ * entry, so that a node can start without one of them.
+ * @param datastore  the datastore's description
  */
-export function circumstancesOf(
+export function fingerprintOf(
   { role }: Config,
   datastore: string,
   plugins: readonly Plugin[],

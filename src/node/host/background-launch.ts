@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { open } from 'node:fs/promises'
 import { systemClock, withTimeout } from '../../base/clock.ts'
 import { systemRandom } from '../../base/random.ts'
-import { CouldNotStart, type StartFaults } from './errors.ts'
+import { CouldNotStart, type StartFailureDetails } from './errors.ts'
 import { missingHeapFlags } from './heap-flags.ts'
 import { prepareWorkingDir, workingDirAt } from './working-dir.ts'
 
@@ -16,7 +16,7 @@ export type LaunchMessage =
       readonly kind: 'failed'
       readonly message: string
       readonly hint?: string | undefined
-    } & StartFaults)
+    } & StartFailureDetails)
 
 export interface LaunchOptions {
   readonly configPath: string | undefined
@@ -25,7 +25,7 @@ export interface LaunchOptions {
   readonly timeoutMs: number
   /** Called with a line for each step. */
   readonly report: (line: string) => void
-  /** Default: that of this process. */
+  /** Default: the environment of this process. */
   readonly env?: Readonly<Record<string, string | undefined>>
   /** Interrupts the start. */
   readonly signal: AbortSignal
@@ -36,7 +36,7 @@ export const startTimeoutMs = 15 * 60_000
 
 /**
  * Resolves once the node serves.
- * @throws {CouldNotStart} if it ended or did not serve in time; then no process remains
+ * @throws {CouldNotStart} if it exited or did not serve in time; then no process remains
  */
 export async function launch(options: LaunchOptions): Promise<void> {
   const { configPath, report, timeoutMs, env = process.env, signal } = options
@@ -79,9 +79,9 @@ export async function launch(options: LaunchOptions): Promise<void> {
     })
   } catch (error) {
     if (child.exitCode === null && child.signalCode === null) {
-      const ended = once(child, 'exit')
+      const exited = once(child, 'exit')
       child.kill('SIGTERM')
-      await withTimeout(systemClock, endLimitMs, ended, () => new Error('it does not end')).catch(() =>
+      await withTimeout(systemClock, exitLimitMs, exited, () => new Error('it does not end')).catch(() =>
         child.kill('SIGKILL'),
       )
     }
@@ -94,11 +94,11 @@ export async function launch(options: LaunchOptions): Promise<void> {
   }
 }
 
-/** Stopping an embedded server takes the longest. */
-const endLimitMs = 60_000
+/** Time for the child to exit after SIGTERM. Stopping an embedded server takes the longest. */
+const exitLimitMs = 60_000
 
 /** Sends a message to the launching process, if there is one. */
-export function tellLauncher(message: LaunchMessage): Promise<void> {
+export function notifyLauncher(message: LaunchMessage): Promise<void> {
   return new Promise((resolve) => {
     if (!process.connected || !process.send) return resolve()
     process.send(message, undefined, undefined, () => resolve())

@@ -1,30 +1,27 @@
-// The findings of `troop check` about the certificates that the settings name.
+// The findings of `troop check` about the configured certificates.
 import { describeExpiry, validityOf } from '../../base/net/certificate.ts'
 import type { Config } from '../../settings/config.ts'
 import type { ConfigIssue } from '../../settings/errors.ts'
 import { certificateOwners, settingOf } from '../../settings/key-pairs.ts'
-import { loadNamedPair, loadUpstreamAuthorities } from './certificates.ts'
+import { loadPairFromSettings, loadUpstreamAuthorities } from './certificates.ts'
 import { CertificateUnusable } from './errors.ts'
 
-/** Faults of the certificate files that `config` names. */
-export async function certificateFaults(config: Config): Promise<ConfigIssue[]> {
+/** Returns the errors in the certificate files configured in `config`. */
+export async function certificateErrors(config: Config): Promise<ConfigIssue[]> {
   const results = await Promise.allSettled([
-    loadNamedPair('ssl', config),
-    loadNamedPair('admin_api_ssl', config),
+    loadPairFromSettings('ssl', config),
+    loadPairFromSettings('admin_api_ssl', config),
     loadUpstreamAuthorities(config),
     findLinkWarnings(config, 0),
   ])
   return results.flatMap((result) => (result.status === 'rejected' ? [toConfigIssue(result.reason)] : []))
 }
 
-/**
- * Warns of the certificates that `config` names and that have ended, or end soon. They are served all the
- * same.
- */
+/** Warns about configured certificates that have expired or expire soon. They are still served. */
 export async function certificateWarnings(config: Config, nowMs: number): Promise<ConfigIssue[]> {
   const warnings: ConfigIssue[] = []
   for (const owner of certificateOwners) {
-    const pair = await loadNamedPair(owner, config)
+    const pair = await loadPairFromSettings(owner, config)
     const validity = pair && validityOf(pair.certificate)
     const reason = validity && describeExpiry(validity, nowMs)
     const property = settingOf(`${owner}_cert`, config)

@@ -24,11 +24,11 @@ interface PairFiles {
 const dayMs = 24 * 60 * 60 * 1000
 /** Validity of the self-signed certificate. */
 const validMs = 3650 * dayMs
-/** It is renewed at a start or reload when less time is left. */
-const leftMs = 30 * dayMs
+/** The self-signed certificate is renewed at startup or reload when less time than this is left. */
+const renewBeforeExpiryMs = 30 * dayMs
 
 /**
- * The pair that the settings of `owner` name, else the node's own.
+ * Loads the certificate and key configured for `owner`, or else the node's self-signed pair.
  * @throws {CertificateUnusable}
  */
 export async function loadPair(
@@ -37,11 +37,14 @@ export async function loadPair(
   dir: WorkingDir,
   services: SystemServices,
 ): Promise<KeyPair> {
-  return (await loadNamedPair(owner, config)) ?? loadOwnPair(dir, services)
+  return (await loadPairFromSettings(owner, config)) ?? loadSelfSignedPair(dir, services)
 }
 
 /** @throws {CertificateUnusable} */
-export async function loadNamedPair(owner: CertificateOwner, config: Config): Promise<KeyPair | undefined> {
+export async function loadPairFromSettings(
+  owner: CertificateOwner,
+  config: Config,
+): Promise<KeyPair | undefined> {
   const [certificate, key] = [fileOf(`${owner}_cert`, config), fileOf(`${owner}_key`, config)]
   return certificate && key && loadConfiguredPair({ certificate, key })
 }
@@ -57,7 +60,7 @@ export async function loadConfiguredPair(files: PairFiles): Promise<KeyPair> {
 }
 
 /**
- * Additional authorities for upstreams; undefined if none are configured.
+ * Additional certificate authorities for upstreams; undefined if none are configured.
  * @throws {CertificateUnusable}
  */
 export async function loadUpstreamAuthorities(config: Config): Promise<string | undefined> {
@@ -70,7 +73,7 @@ export async function loadUpstreamAuthorities(config: Config): Promise<string | 
  * Loads the self-signed pair for `localhost`, or creates it.
  * @throws {CertificateUnusable} if the files are invalid
  */
-export async function loadOwnPair(dir: WorkingDir, services: SystemServices): Promise<KeyPair> {
+export async function loadSelfSignedPair(dir: WorkingDir, services: SystemServices): Promise<KeyPair> {
   const hint = 'remove it, and the node will generate a new pair'
   const files = {
     certificate: { setting: 'working_dir', path: dir.certificateFile, hint },
@@ -78,9 +81,9 @@ export async function loadOwnPair(dir: WorkingDir, services: SystemServices): Pr
   }
   if ((await exists(files.certificate.path)) && (await exists(files.key.path))) {
     const { pair, expiresAt } = await readPair(files)
-    if (expiresAt - services.clock.now() > leftMs) return pair
+    if (expiresAt - services.clock.now() > renewBeforeExpiryMs) return pair
   }
-  return makePair(files, services)
+  return createSelfSignedPair(files, services)
 }
 
 /** @throws {CertificateUnusable} */
@@ -90,19 +93,22 @@ export async function readAuthorities(file: NamedFile): Promise<string> {
   return text
 }
 
-async function makePair({ certificate, key }: PairFiles, { clock, random, logger }: SystemServices) {
+async function createSelfSignedPair(
+  { certificate, key }: PairFiles,
+  { clock, random, logger }: SystemServices,
+) {
   const now = clock.now()
   // Allows for clients whose clocks are slow.
   const pair = makeSelfSigned({ validFrom: now - dayMs, validTo: now + validMs, serial: random.hex(16) })
-  const put = async (path: string, text: string, mode: number) => {
+  const writeAtomically = async (path: string, text: string, mode: number) => {
     const temporary = `${path}.${random.hex(4)}`
     await writeFile(temporary, text, { mode, flush: true })
     await rename(temporary, path)
   }
   await mkdir(dirname(certificate.path), { recursive: true })
   // Written first, so that a certificate always has its key.
-  await put(key.path, pair.key, 0o600)
-  await put(certificate.path, pair.certificate, 0o644)
+  await writeAtomically(key.path, pair.key, 0o600)
+  await writeAtomically(certificate.path, pair.certificate, 0o644)
   logger.scope('node').info('certificate created', { path: certificate.path })
   return pair
 }
@@ -115,7 +121,7 @@ async function readPair(files: PairFiles): Promise<{ pair: KeyPair; expiresAt: n
     throw new CertificateUnusable(files.key, why)
   }
   try {
-    // Finds other faults, such as a key that is too short.
+    // Finds other errors, such as a key that is too short.
     createSecureContext({ cert: pair.certificate, key: pair.key })
   } catch (cause) {
     throw new CertificateUnusable(files.certificate, 'is rejected by TLS', { cause })

@@ -1,5 +1,5 @@
-// Writes a local copy as a file from which `troop config import` makes the same gateway. Each row of the copy
-// is in the file, except the users.
+// Writes a local copy as a file from which `troop config import` recreates the same gateway. Each row of the
+// copy is in the file, except the users.
 
 import { access, constants } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -26,26 +26,29 @@ import type { LoadedConfig } from '../../settings/config.ts'
 import { findMissingPlugins, importedTables, loadUsablePlugins, pluginTypes } from './plugins.ts'
 
 export interface CopyExport {
-  /** Says which copy it is: its position, its cluster and its size. */
+  /** Identifies the copy: its position, its cluster and its size. */
   readonly summary: string
-  /** The numbers of rows that only an import writes; empty without such rows. */
+  /**
+   * Row counts, as text, of the tables that are not declarative configuration and that only an import
+   * restores. Empty if there are no such rows.
+   */
   readonly otherRows: string
   /** Reasons why the file may lack rows of the lost database. */
   readonly warnings: readonly string[]
 }
 
-/** It is a comment, since older versions refuse a file with an unknown member. */
+/** The key id is stored in a YAML comment, since older versions reject a file with an unknown field. */
 const keyComment = '# Active key of the keyring: '
 
 /** Facts about one table of a copy. */
-interface Tally {
+interface TableStats {
   length: number
   readonly damagedIds: unknown[]
   /** Only for the tables of plugin configurations. */
   readonly pluginNames: Set<string>
 }
 
-type Tallies = ReadonlyMap<string, Tally>
+type StatsByTable = ReadonlyMap<string, TableStats>
 
 /**
  * @param write  the text is complete only if the export resolves
@@ -65,51 +68,51 @@ export async function exportCopy(
   })
   const kinds = kindsByTable(entities)
   const isOther = (table: string) => !kinds.has(table) && table !== usersTable.name
-  const tallies = new Map<string, Tally>()
+  const statsByTable = new Map<string, TableStats>()
   const dir = await access(tmpdir(), constants.W_OK).then(tmpdir, () => dirname(folder))
   await using otherRows = new Spool(dir)
   let snapshot!: CopySnapshot
   const addOtherRows = async (table: string, rows: readonly Row[]) => {
     // Only the first page of the section, and of each table, keeps its heading.
-    const skipped = otherRows.count === 0 ? 0 : tallies.has(table) ? 2 : 1
+    const skipped = otherRows.count === 0 ? 0 : statsByTable.has(table) ? 2 : 1
     const lines = yamlOf({ _rows: { [table]: rows.map(lineOf) } }).split('\n')
     await otherRows.add(lines.slice(skipped).join('\n'))
   }
-  const scan = async (take: RowBatchHandler) => {
+  const scan = async (onRows: RowBatchHandler) => {
     const keyring = new Keyring(config.keyring_keys)
     snapshot = await readSnapshot(folder, systemClock, keyring, async (table, rows) => {
       const kind = kinds.get(table)
-      if (kind) await take(kind, rows)
+      if (kind) await onRows(kind, rows)
       else if (isOther(table) && rows.length > 0) await addOtherRows(table, rows)
-      addToTally(tallies, table, rows)
+      addToStats(statsByTable, table, rows)
     })
     for (const kind of kinds.values())
       requireKnownShape(snapshot, tableOf(entities.get(kind) as Entity), folder)
     const { keyId } = snapshot.state
     const keyLine = keyId === undefined ? '' : `${keyComment}${keyId}\n`
-    await write(`# From a local copy: ${summarize(snapshot, tallies)}\n${keyLine}`)
+    await write(`# From a local copy: ${summarize(snapshot, statsByTable)}\n${keyLine}`)
   }
   const options = { entities, tags: [], isBackup: true, nowMs: systemClock.now(), dir }
   await exportGateway({ ...options, format: 'kong' }, scan, write)
   for await (const text of otherRows.read()) await write(text)
   return {
-    summary: summarize(snapshot, tallies),
+    summary: summarize(snapshot, statsByTable),
     otherRows: countOtherRows(
-      new Map([...tallies].filter(([table, { length }]) => isOther(table) && length > 0)),
+      new Map([...statsByTable].filter(([table, { length }]) => isOther(table) && length > 0)),
     ),
-    warnings: [...findLag(snapshot), ...(await findGaps(tallies, plugins))],
+    warnings: [...lagWarnings(snapshot), ...(await missingRowWarnings(statsByTable, plugins))],
   }
 }
 
-function addToTally(tallies: Map<string, Tally>, table: string, rows: readonly Row[]): void {
-  const tally: Tally = tallies.get(table) ?? { length: 0, damagedIds: [], pluginNames: new Set() }
-  tally.length += rows.length
-  tally.damagedIds.push(...rows.filter(findSealed).map(({ id }) => id))
-  if (table.endsWith('plugins')) for (const { name } of rows) tally.pluginNames.add(String(name))
-  tallies.set(table, tally)
+function addToStats(statsByTable: Map<string, TableStats>, table: string, rows: readonly Row[]): void {
+  const stats: TableStats = statsByTable.get(table) ?? { length: 0, damagedIds: [], pluginNames: new Set() }
+  stats.length += rows.length
+  stats.damagedIds.push(...rows.filter(findSealed).map(({ id }) => id))
+  if (table.endsWith('plugins')) for (const { name } of rows) stats.pluginNames.add(String(name))
+  statsByTable.set(table, stats)
 }
 
-/** Returns the id of the key that was active for the rows in a file of `exportCopy`. */
+/** Returns the id of the key that was active for the rows in a file written by `exportCopy`. */
 export function exportedKeyOf(text: string): string | undefined {
   return new RegExp(`^${keyComment}([0-9a-f]{16})`, 'm').exec(text)?.[1]
 }
@@ -122,19 +125,19 @@ export async function scanConfiguredRows(
   folder: string,
   entities: ReadonlyMap<string, Entity>,
   keyring: Keyring,
-  take: RowBatchHandler,
+  onRows: RowBatchHandler,
 ): Promise<Position> {
   const kinds = kindsByTable(entities)
   const { state } = await readSnapshot(folder, systemClock, keyring, (table, rows) => {
     const kind = kinds.get(table)
-    return kind && take(kind, rows)
+    return kind && onRows(kind, rows)
   })
   const absent = kinds.keys().find((table) => !state.entities.some(({ name }) => name === table))
   if (absent) throw new CopyUnusable(`the local copy is missing ${absent}`)
   return state.stamp.position
 }
 
-/** Has the kinds that files have a form for. */
+/** Maps table names to entity kinds, for the kinds that configuration files can express. */
 function kindsByTable(entities: ReadonlyMap<string, Entity>): ReadonlyMap<string, string> {
   return new Map(configuredKinds(entities).map((kind) => [tableOf(entities.get(kind) as Entity).name, kind]))
 }
@@ -153,13 +156,13 @@ function requireKnownShape(
   )
 }
 
-function summarize({ state: { stamp }, receipt }: CopySnapshot, tallies: Tallies): string {
-  const count = tallies.values().reduce((sum, { length }) => sum + length, 0)
+function summarize({ state: { stamp }, receipt }: CopySnapshot, statsByTable: StatsByTable): string {
+  const count = statsByTable.values().reduce((sum, { length }) => sum + length, 0)
   const cluster = receipt ? `, cluster ${receipt.registration.credentials.id}` : ''
   return `change ${stamp.position}, digest ${stamp.digest.slice(0, 8)}${cluster}, ${count} ${count === 1 ? 'entity' : 'entities'}`
 }
 
-function findLag({ state: { stamp }, receipt }: CopySnapshot): readonly string[] {
+function lagWarnings({ state: { stamp }, receipt }: CopySnapshot): readonly string[] {
   const confirmed = receipt?.stamp.position ?? 0
   if (confirmed <= stamp.position) return []
   return [
@@ -169,15 +172,18 @@ function findLag({ state: { stamp }, receipt }: CopySnapshot): readonly string[]
 }
 
 /** A node copies only the tables of the plugins that it has loaded. */
-async function findGaps(tallies: Tallies, plugins: readonly Plugin[]): Promise<readonly string[]> {
-  const absent = importedTables(plugins).filter(({ name }) => !tallies.has(name))
-  const distinct = async ({ name }: Table) => [...(tallies.get(name)?.pluginNames ?? [])]
+async function missingRowWarnings(
+  statsByTable: StatsByTable,
+  plugins: readonly Plugin[],
+): Promise<readonly string[]> {
+  const absent = importedTables(plugins).filter(({ name }) => !statsByTable.has(name))
+  const distinct = async ({ name }: Table) => [...(statsByTable.get(name)?.pluginNames ?? [])]
   const missing = await findMissingPlugins(plugins, { distinct })
   return [
     ...absent.map(
       ({ name }) => `The copy does not have the table ${name}, so its entities are missing from the file.`,
     ),
-    ...[...tallies].flatMap(([table, { damagedIds }]) =>
+    ...[...statsByTable].flatMap(([table, { damagedIds }]) =>
       damagedIds.map(
         (id) => `The entity ${id} of ${table} is damaged. Correct it in the file, or remove it.`,
       ),

@@ -22,7 +22,8 @@ export interface CopyFolder {
 }
 
 /**
- * Returns undefined, and deletes the folder, if the node keeps no copy. A faulty folder never ends the start.
+ * Returns undefined, and deletes the folder, if the node keeps no copy. A broken folder never prevents
+ * startup.
  */
 export async function openCopyFolder(
   config: Config,
@@ -32,14 +33,14 @@ export async function openCopyFolder(
   resources: CleanupStack,
 ): Promise<CopyFolder | undefined> {
   const { copyDir: path, receiptFile } = workingDirAt(config.working_dir)
-  const warn = (sentence: string) => (error: unknown) => logger.scope('node').warn(sentence, { path, error })
+  const warn = (message: string) => (error: unknown) => logger.scope('node').warn(message, { path, error })
   if (!keepsCopy(config)) {
-    // This run acknowledges without receipts, so the receipt of an earlier one must be void, even if its file
-    // stays.
+    // This run acknowledges changes without writing receipts (the records that permit a start from the copy),
+    // so an earlier run's receipt must be invalidated, even if its file stays.
     if (seal.copyId !== undefined) await seal.setCopyId(undefined)
     // The settings for Postgres may be missing by mistake, and then the copy may be the last backup.
     if (config['cluster.start_without_postgres'] !== 'never')
-      await keepRows(path, clock, logger).catch(warn('the local copy cannot be set aside'))
+      await setCopyAside(path, clock, logger).catch(warn('the local copy cannot be set aside'))
     await rm(path, { recursive: true, force: true }).catch(warn('the local copy cannot be deleted'))
     return undefined
   }
@@ -52,7 +53,7 @@ export async function openCopyFolder(
   }
 }
 
-async function keepRows(path: string, clock: Clock, logger: Logger): Promise<void> {
+async function setCopyAside(path: string, clock: Clock, logger: Logger): Promise<void> {
   const file = join(path, 'rows.db')
   if (existsSync(file))
     logger.scope('node').warn('local copy set aside', { folder: setAside(file, clock.now()) })

@@ -110,7 +110,7 @@ async function embeddedDirOf({ kong_env, working_dir }: Config): Promise<string>
   return kong_env ? join(working_dir, 'postgres') : defaultEmbeddedDir()
 }
 
-/** The options that a running node can take over. The embedded server has its own login. */
+/** The options that a running node can apply on reload. The embedded server has its own login. */
 export function loginOf(config: Config): LoginOptions {
   const readUrl = config['postgres.read_url']
   if (config.database === undefined) return { readUrl }
@@ -118,7 +118,7 @@ export function loginOf(config: Config): LoginOptions {
   return { user, password, url, readUrl }
 }
 
-/** Names all hosts, so that a failover does not change the text. */
+/** Lists all hosts, so that a failover does not change the text. */
 export function describeServer(options: DatabaseOptions): string {
   const primary = primaryOf(options)
   const addresses = addressesOf(primary)
@@ -133,21 +133,22 @@ function inSchema({ schema }: Pick<DatabaseOptions, 'schema'>): string {
 
 /** @throws {TroopError} if only an empty setting has chosen the embedded Postgres, and that has no routes */
 export async function requireChosenDatabase(
-  { emptyServer: fault }: Config,
+  { emptyServer: issue }: Config,
   { ungated }: Database,
 ): Promise<void> {
-  if (!fault || (await hasRoutes(ungated))) return
-  // The message has the cause, since a node in the background passes on nothing else.
-  throw new TroopError('configuration-invalid', `${fault.property}: ${describeIssue(fault)}`, {
-    hint: fault.remedy,
+  if (!issue || (await hasRoutes(ungated))) return
+  // The message includes the cause, since a node in the background passes on nothing else.
+  throw new TroopError('configuration-invalid', `${issue.property}: ${describeIssue(issue)}`, {
+    hint: issue.remedy,
   })
 }
 
 /**
- * Lets nodes that have served another cluster follow this datastore, even while it has no routes.
+ * Records the operator's consent, which lets nodes that have served another cluster follow this datastore,
+ * even while it has no routes.
  * @throws {DatastoreUnusable} if it is half restored
  */
-export async function agreeToDatastore({ ungated, gate }: Database): Promise<void> {
+export async function approveDatastore({ ungated, gate }: Database): Promise<void> {
   const inspection = await inspect(ungated, new Map(), 'wait')
   await gate.requireMigratable(inspection)
   const { schema } = await requirePostgres15(ungated)
@@ -155,10 +156,11 @@ export async function agreeToDatastore({ ungated, gate }: Database): Promise<voi
 }
 
 /**
- * Changes nothing. The gate demands the migrations.
+ * Checks that the schema is not newer than this version, and changes nothing. Pending migrations are left for
+ * the database gate to reject.
  * @throws {DatastoreTooNew} {DatastoreAway}
  */
-export async function requireOwnVersion(database: Database, plugins: readonly Plugin[]): Promise<void> {
+export async function requireCompatibleSchema(database: Database, plugins: readonly Plugin[]): Promise<void> {
   await hasPendingMigrations(database.primary, migrationModules(plugins))
 }
 
@@ -166,10 +168,11 @@ type Report = (line: string, isDetail?: boolean) => void
 
 /**
  * Runs pending migrations, one node at a time and on one connection. Without any, it takes no lock.
- * Then the keyring seals the secrets of new tables.
+ * Then the keyring encrypts the secrets of new tables.
  * @param report  called with a line for each wait, and with a detail for each module and each migration
  * @param importedKeyId  see `prepareKeyring`
- * @throws {DatastoreUnusable} before any change, if the datastore is half restored or would not be ours
+ * @throws {DatastoreUnusable} before any change, if the datastore is half restored or does not belong to this
+ *   cluster
  */
 export async function migrateDatastore(
   database: Database,
@@ -184,7 +187,7 @@ export async function migrateDatastore(
   const server = requirePostgres15(database.ungated)
   const [{ schema, narrowEncoding: encoding }, isPending] = await Promise.all([
     server,
-    // An old server may refuse these statements too, but its version is the fault to report.
+    // An old server may reject these statements too, but its version is the error to report.
     mayHavePending(database, modules).finally(() => server),
   ])
   if (encoding) logger.warn('the database cannot store all characters', { encoding, wanted: 'UTF8' })
@@ -201,7 +204,8 @@ export async function migrateDatastore(
   }
   if (database.keyring.isEmpty) return
   const keyId = await prepareKeyring(database, sealedColumnsOf(plugins), importedKeyId)
-  // A key has no age, and the guide of 0.5.0 left the retired one first.
+  // Keys carry no date, and the 0.5.0 guide left the retired key first in the list, so the choice may be
+  // wrong.
   if (keyId && !importedKeyId && database.keyring.ids.length > 1)
     report(
       `The new database uses ${keyId}, the first of several keys; if that key is retired, activate the ` +
@@ -210,10 +214,15 @@ export async function migrateDatastore(
 }
 
 /**
- * Like `migrateDatastore`, but waits for other sessions without a limit. A long migration must not end the
- * nodes behind it.
+ * Like `migrateDatastore`, but waits for other sessions without a limit. A long migration must not make the
+ * waiting nodes fail.
  */
-export const migratePatiently: typeof migrateDatastore = async (database, plugins, services, ...rest) => {
+export const migrateWithoutTimeout: typeof migrateDatastore = async (
+  database,
+  plugins,
+  services,
+  ...rest
+) => {
   for (;;) {
     try {
       return await migrateDatastore(database, plugins, services, ...rest)
@@ -226,21 +235,21 @@ export const migratePatiently: typeof migrateDatastore = async (database, plugin
 
 /**
  * The check can fail while another node changes the schema. Then it is repeated under the lock.
- * @throws {DatastoreUnusable} if the records are locked, which no migration does
+ * @throws {DatastoreUnusable} if the migration records are locked, which no migration does
  * @throws {DatastoreError} if the datastore is busy, since the lock and its inspection would add to the load
  */
 function mayHavePending(database: Database, modules: readonly MigrationModule[]): Promise<boolean> {
   return hasPendingMigrations(database.ungated, modules).catch((error) => {
     const locked = asWriteOutage(error)
     if (locked) throw locked
-    // A read of the records can be in a deadlock with another node's migration.
+    // A read of the migration records can be in a deadlock with another node's migration.
     if (isBusy(error) && !isDeadlock(error)) throw error
     return true
   })
 }
 
-/** Replaces the details by one line, since a new database has some 60 of them. */
-export function briefly(report: (line: string) => void): Report {
+/** Replaces the per-migration detail lines with one line, since a new database has about 60 of them. */
+export function withoutDetails(report: (line: string) => void): Report {
   let details = 0
   return (line, isDetail) => {
     if (!isDetail) report(line)

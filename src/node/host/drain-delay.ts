@@ -1,6 +1,6 @@
-// The time after `quit` in which a node is not ready and still serves, so that load balancers can turn away
-// from it. The node stays a full member of the cluster meanwhile, since its requests need the newest
-// configuration.
+// The time after `quit` in which a node is not ready and still serves, so that load balancers can stop
+// sending traffic to it. The node stays a full member of the cluster meanwhile, since its requests need the
+// newest configuration.
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 
@@ -19,7 +19,10 @@ export class DrainDelay {
     return Math.max(0, this.#endsAtMs - this.#clock.monotonic())
   }
 
-  /** Sends the clients of `workers` elsewhere, and resolves after `delayMs` or at `end`. */
+  /**
+   * Disables keep-alive in `workers`, so that clients reconnect elsewhere. Resolves after `delayMs`, or when
+   * `end` is called.
+   */
   async wait(delayMs: number, workers: { endKeepAlive(): void }, logger: Logger): Promise<void> {
     if (delayMs === 0) return
     this.#endsAtMs = this.#clock.monotonic() + delayMs

@@ -27,7 +27,10 @@ export class NodeRunning extends TroopError {
   }
 }
 
-/** Its process id and its control port mean nothing in this container. */
+/**
+ * A node in another container uses the working directory. Its process id and control port mean nothing in
+ * this container.
+ */
 export class NodeElsewhere extends TroopError {
   constructor(workingDir: string, hostName: string) {
     super(
@@ -43,14 +46,14 @@ export class NodeElsewhere extends TroopError {
 }
 
 /** Adds to the error of an unreachable datastore why the node cannot start from its copy either. */
-export function withObstacle(error: unknown, obstacle: string | undefined): unknown {
-  if (obstacle === undefined) return error
-  const message = `${describeError(error)}; the node cannot start from its local copy: ${obstacle}`
+export function withCopyBlocker(error: unknown, blocker: string | undefined): unknown {
+  if (blocker === undefined) return error
+  const message = `${describeError(error)}; the node cannot start from its local copy: ${blocker}`
   const hint = error instanceof TroopError ? error.hint : undefined
   return new TroopError('datastore-away', message, { hint })
 }
 
-/** The node takes only some commands before it serves. */
+/** The node accepts only some commands before it serves. */
 export class NodeWaits extends TroopError {
   constructor(reason: string) {
     super('node-waits', `the node is not serving yet: ${reason}`)
@@ -118,9 +121,7 @@ export class CertificateUnusable extends TroopError {
   }
 }
 
-/**
- * After a reload or a strict start, the node would lack a plugin that the datastore has configurations of.
- */
+/** After a reload or a strict start, the node would lack a plugin that is configured in the datastore. */
 export class PluginMissing extends TroopError {
   constructor(name: string, plugins: readonly Plugin[]) {
     const loadErrors = serversOf(plugins).flatMap((server) => server.loadErrors)
@@ -135,7 +136,7 @@ export class PluginMissing extends TroopError {
   }
 }
 
-/** A reloaded plugin has other lookups, but the cache uses keys of the old ones. */
+/** A reloaded plugin declares different lookups, but the cache uses keys of the old ones. */
 export class LookupsChanged extends TroopError {
   constructor(entity: string) {
     super('lookups-changed', `the lookups of the entity ${entity} have changed since this node started`, {
@@ -144,7 +145,7 @@ export class LookupsChanged extends TroopError {
   }
 }
 
-/** A worker thread or child process ended or failed during a command. */
+/** A worker thread or child process exited or failed during a command. */
 export class WorkerFailed extends TroopError {
   constructor(message: string, options: { hint?: string | undefined; cause?: unknown } = {}) {
     super('worker-failed', message, options)
@@ -174,8 +175,8 @@ export class FilesRefused extends TroopError {
   static unreadable(error: unknown): FilesRefused {
     if (error instanceof FileFault) return new FilesRefused([error.toJSON()])
     const hint = (error instanceof TroopError && error.hint) || null
-    const nowhere = { file: null, line: null, entity: null, field: null }
-    return new FilesRefused([{ code: 'file-missing', message: describeError(error), hint, ...nowhere }])
+    const noLocation = { file: null, line: null, entity: null, field: null }
+    return new FilesRefused([{ code: 'file-missing', message: describeError(error), hint, ...noLocation }])
   }
 }
 
@@ -185,26 +186,26 @@ export class StartInterrupted extends TroopError {
   }
 }
 
-/** Reasons that the command line shows as lists. */
-export interface StartFaults {
+/** Causes of a failed start that the command line shows as lists. */
+export interface StartFailureDetails {
   readonly ports?: readonly TakenPort[] | undefined
-  /** Of `FilesRefused`. */
+  /** The errors of a `FilesRefused`. */
   readonly errors?: readonly ReportedError[] | undefined
 }
 
-/** The node ended, or did not serve in time. */
+/** The node exited, or did not serve in time. */
 export class CouldNotStart extends TroopError {
   readonly ports: readonly TakenPort[]
   readonly errors: readonly ReportedError[]
 
-  constructor(message: string, hint: string, { ports = [], errors = [] }: StartFaults = {}) {
+  constructor(message: string, hint: string, { ports = [], errors = [] }: StartFailureDetails = {}) {
     super('could-not-start', message, { hint })
     this.ports = ports
     this.errors = errors
   }
 }
 
-/** It is still there after SIGKILL. */
+/** The process is still running after SIGKILL. */
 export class WouldNotStop extends TroopError {
   constructor(pid: number) {
     super('would-not-stop', `process ${pid} is still running after SIGKILL`, {

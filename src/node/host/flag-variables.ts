@@ -1,8 +1,8 @@
-// The flags of `troop start` and `kong start` reach the node as variables. Its status has them, so a restart
-// keeps them.
+// The flags of `troop start` and `kong start` reach the node as environment variables. The node's status
+// includes them, so a restart keeps them.
 import type { NodeStatus } from '../control/control.ts'
 
-/** `troop status --json` prints the values, so the list has no secret. */
+/** `troop status --json` prints the values, so the list must not include secrets. */
 const names = [
   'TROOP_APPLY',
   'TROOP_APPLY_ENV',

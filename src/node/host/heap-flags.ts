@@ -1,10 +1,12 @@
-// The flags of V8 for the process of a node. A worker gets its sizes when it is created, but the main thread
-// has them before any JavaScript runs.
+// The V8 heap flags for a node's process. A worker's heap sizes are set when it is created, but the main
+// thread's are fixed before any JavaScript runs.
 import { constants, existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { memoryLimit } from '../../base/os/container-memory.ts'
 import { semiSpaceMb } from '../../settings/memory-plan.ts'
 
-/** Up to this limit, V8 itself chooses small semi-spaces. On a large machine, they take up to 128 MB. */
+/**
+ * Up to this memory limit, V8 itself chooses small semi-spaces. On a large machine, they take up to 128 MB.
+ */
 const smallLimitBytes = 512 * 2 ** 20
 
 /** O_CLOEXEC, see proc_pid_fdinfo(5). */
@@ -16,7 +18,7 @@ interface Descriptor {
   readonly flags: number
 }
 
-/** Returns the flags that this process lacks. The user's own size wins. */
+/** Returns the flags that this process lacks. A size that the user has set takes precedence. */
 export function missingHeapFlags(env: NodeJS.ProcessEnv, limitBytes = memoryLimit()): string[] {
   const isChosen = /--max.(semi.space|heap).size/.test(`${process.execArgv} ${env.NODE_OPTIONS}`)
   return isChosen || limitBytes <= smallLimitBytes ? [] : [`--max-semi-space-size=${semiSpaceMb(limitBytes)}`]
@@ -34,14 +36,14 @@ export function restartWithHeapFlags(): void {
 }
 
 /**
- * Node marks some inherited descriptors to be closed by execve(2), such as that of `-c /dev/fd/3`. Its own
- * ones are those of its event loops, with both ends of their pipes, and copies of a terminal. Returns false
- * without /proc.
+ * Returns true if execve(2) would keep all inherited descriptors. Node marks some of them close-on-exec, such
+ * as that of `-c /dev/fd/3`. Node's internal descriptors do not matter: those of its event loops, both ends
+ * of their pipes, and duplicates of a terminal. Returns false without /proc.
  */
 function keepsDescriptors(): boolean {
   if (!existsSync('/proc/self/fd')) return false
-  const all = readdirSync('/proc/self/fd').flatMap(describe)
-  const isOwn = ({ target, flags }: Descriptor) =>
+  const all = readdirSync('/proc/self/fd').flatMap(readDescriptor)
+  const isNodeInternal = ({ target, flags }: Descriptor) =>
     target.startsWith('anon_inode:') ||
     target === '/dev/null' ||
     all.some(
@@ -49,10 +51,12 @@ function keepsDescriptors(): boolean {
         other.target === target &&
         (other.fd <= 2 ? target.startsWith('/dev/') : (other.flags ^ flags) & constants.O_WRONLY),
     )
-  return all.every((one) => one.fd <= 2 || !(one.flags & closesAtExec) || isOwn(one))
+  return all.every(
+    (descriptor) => descriptor.fd <= 2 || !(descriptor.flags & closesAtExec) || isNodeInternal(descriptor),
+  )
 }
 
-function describe(fd: string): Descriptor[] {
+function readDescriptor(fd: string): Descriptor[] {
   try {
     const [, flags = ''] = /^flags:\s+(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8')) ?? []
     return [{ fd: Number(fd), target: readlinkSync(`/proc/self/fd/${fd}`), flags: Number.parseInt(flags, 8) }]

@@ -15,7 +15,7 @@ import { readName, replaceName, workingDirAt } from './working-dir.ts'
 type NameSettings = Pick<Config, 'role' | 'working_dir'>
 
 /**
- * Gives the node a name if it has none of its own.
+ * Gives the node a name if it has no valid stored name.
  * @param port  bound port for other nodes
  */
 export async function identify(
@@ -24,16 +24,18 @@ export async function identify(
   report: (line: string) => void,
   logger: Logger,
 ): Promise<NodeIdentity> {
-  const isCarried = config.role === 'data_plane'
-  // No node dials a data plane, so its address has no port, and only tells people where it runs.
-  const address = isCarried ? findAdvertised(config).address.host : advertise(config, port, report, logger)
-  const refuses = config['cluster.on_stale'] === 'refuse'
+  const runsAsDataPlane = config.role === 'data_plane'
+  // No node dials a data plane, so its address has no port, and only shows operators where it runs.
+  const address = runsAsDataPlane
+    ? findAdvertised(config).address.host
+    : advertise(config, port, report, logger)
+  const rejectsWhenStale = config['cluster.on_stale'] === 'refuse'
   return {
     name: (await readOwnName(config)) ?? (await rename(config, address)),
     address,
     version: packageVersion(),
     ttlSeconds: Math.round(config['cluster.ttl_on_failure']),
-    refusesAfterMs: refuses ? (config['cluster.max_staleness'] ?? null) : null,
+    refusesAfterMs: rejectsWhenStale ? (config['cluster.max_staleness'] ?? null) : null,
   }
 }
 
@@ -42,8 +44,9 @@ export async function readOwnName({ role, working_dir }: NameSettings): Promise<
 }
 
 /**
- * Returns the stored name, unless it was made for another role or on another host name. The machine that made
- * it may still serve under it, even if it is silent, and writes must go on counting that machine.
+ * Returns the stored name, unless it was generated for another role or on another host name. The machine that
+ * generated it may still serve under it, even if it is unreachable, and writes must keep waiting for that
+ * machine.
  */
 export function ownName(name: string | undefined, role: Config['role'], host: string): string | undefined {
   if (name === undefined || isDataPlane(name) !== (role === 'data_plane')) return undefined
@@ -53,10 +56,11 @@ export function ownName(name: string | undefined, role: Config['role'], host: st
 /** Stores and returns a new name. */
 export async function rename(config: NameSettings, address: string): Promise<string> {
   const { nameFile } = workingDirAt(config.working_dir)
+  // The lineage is a random suffix that all successive names of one working directory share.
   const lineage = lineageOf((await readName(nameFile)) ?? '') ?? systemRandom.hex(8)
-  const place = config.role === 'data_plane' ? dataPlaneMarker : address
+  const location = config.role === 'data_plane' ? dataPlaneMarker : address
   const host = hostInName(config.role, hostname())
-  return replaceName(nameFile, `${host}_${place}_${systemRandom.hex(8)}${lineage}`, systemRandom)
+  return replaceName(nameFile, `${host}_${location}_${systemRandom.hex(8)}${lineage}`, systemRandom)
 }
 
 export function findAdvertised(
@@ -84,7 +88,7 @@ function advertise(config: Config, port: number, report: (line: string) => void,
   return address
 }
 
-/** Control planes refuse other characters in the name of a data plane (hybrid/calls.ts). */
+/** Control planes reject other characters in the name of a data plane (hybrid/calls.ts). */
 function hostInName(role: Config['role'], host: string): string {
   return role === 'data_plane' ? host.replace(/[^\w.-]/g, '-') : host
 }

@@ -1,4 +1,5 @@
-// Keeps the certificates of links up to date while the node runs, so that a rotation needs no reload.
+// Keeps the mTLS certificates of links between control planes and data planes up to date while the node runs,
+// so that a rotation needs no reload.
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
@@ -22,10 +23,10 @@ export interface LinkCertificatesDeps {
 }
 
 /** The server of a control plane, or the dialer of a data plane. */
-export interface TrustUser {
+export interface LinkEndpoint {
   /** Called after each read, changed or not. */
   enforce(trust: Trust): void
-  /** Called when this node has a new certificate of its own, which its open links do not show. */
+  /** Called when this node has a new certificate of its own, which its open links have not presented. */
   relink(): void
 }
 
@@ -40,9 +41,9 @@ export class LinkCertificates {
   #sources: LinkSources
   #current: LinkTrust
   /** Why the files of the last read are not used. */
-  #fault: string | undefined
-  #user: TrustUser | undefined
-  /** Reads take turns, so that an older result cannot replace a newer one. */
+  #failure: string | undefined
+  #endpoint: LinkEndpoint | undefined
+  /** Reads run one at a time, so that an older result cannot replace a newer one. */
   #reading = Promise.resolve()
 
   private constructor(deps: LinkCertificatesDeps, sources: LinkSources, current: LinkTrust) {
@@ -62,19 +63,19 @@ export class LinkCertificates {
     return this.#current.trust
   }
 
-  /** The end of this node's own certificate, in ms since 1970. */
-  get endsAtMs(): number {
+  /** When this node's own certificate expires, in ms since 1970. */
+  get expiresAtMs(): number {
     return this.#current.own.validToDate.getTime()
   }
 
   get problems(): RowProblem[] {
-    const ends = linkWarnings(this.#current, this.#deps.clock.now())
-    const fault = this.#fault && {
+    const expiryWarnings = linkWarnings(this.#current, this.#deps.clock.now())
+    const failure = this.#failure && {
       property: 'cluster_cert',
-      reason: this.#fault,
+      reason: this.#failure,
       remedy: 'the previous files stay in use',
     }
-    return [...ends, ...(fault ? [fault] : [])].map(({ property: id, reason, remedy }) => ({
+    return [...expiryWarnings, ...(failure ? [failure] : [])].map(({ property: id, reason, remedy }) => ({
       entity: 'settings',
       id,
       name: null,
@@ -84,13 +85,13 @@ export class LinkCertificates {
     }))
   }
 
-  /** @throws {CertificateUnusable} if the files that `config` names could not be used */
+  /** @throws {CertificateUnusable} if the files configured in `config` could not be used */
   async check(config: Config): Promise<void> {
     await parseLinkSources(await readLinkSources(config))
   }
 
-  start(user: TrustUser): void {
-    this.#user = user
+  start(endpoint: LinkEndpoint): void {
+    this.#endpoint = endpoint
     this.#loop.start()
   }
 
@@ -106,12 +107,12 @@ export class LinkCertificates {
 
   async #refreshNow(): Promise<void> {
     const { own } = this.#current
-    const fault = await this.#read().then(() => undefined, describeError)
-    if (fault && fault !== this.#fault)
-      this.#deps.logger.warn('certificates of links not used, the former ones stay', { reason: fault })
-    this.#fault = fault
-    this.#user?.enforce(this.trust)
-    if (!own.raw.equals(this.#current.own.raw)) this.#user?.relink()
+    const failure = await this.#read().then(() => undefined, describeError)
+    if (failure && failure !== this.#failure)
+      this.#deps.logger.warn('certificates of links not used, the former ones stay', { reason: failure })
+    this.#failure = failure
+    this.#endpoint?.enforce(this.trust)
+    if (!own.raw.equals(this.#current.own.raw)) this.#endpoint?.relink()
   }
 
   async #read(): Promise<void> {

@@ -1,4 +1,5 @@
-// Reads the certificates of links from the settings and their files.
+// Reads the mTLS certificates of links between control planes and data planes from the settings and their
+// files.
 import type { X509Certificate } from 'node:crypto'
 import { trustedAuthorities, withoutIssuerCycles } from '../../base/net/authorities.ts'
 import { certificateOfDer, describeExpiry } from '../../base/net/certificate.ts'
@@ -15,7 +16,7 @@ import {
 } from './certificates.ts'
 import { CertificateUnusable } from './errors.ts'
 
-/** All that a `Trust` is made of. Equal values give equal rules. */
+/** The inputs from which a `Trust` is built. Equal values give equal rules. */
 export interface LinkSources {
   readonly files: Readonly<Partial<Record<LinkFile, PemFile & { readonly text: string }>>>
   readonly isShared: boolean
@@ -31,7 +32,10 @@ export interface LinkTrust {
   readonly authorities: readonly X509Certificate[]
 }
 
-/** A new certificate has to reach every node, some of them in other hands. */
+/**
+ * How long before expiry the warning starts. A new certificate has to reach every node, and other people may
+ * operate some of them.
+ */
 const warningMs = 30 * 24 * 60 * 60 * 1000
 
 /** @throws {CertificateUnusable} */
@@ -63,7 +67,7 @@ export async function parseLinkSources(sources: LinkSources): Promise<LinkTrust>
   const listed = parseCertificates(file)
   const privateKey = parseKey(key, key.text)
   // During a rotation, the file of a shared certificate has several, in any order.
-  const own = (isShared && listed.find((one) => one.checkPrivateKey(privateKey))) || listed[0]
+  const own = (isShared && listed.find((certificate) => certificate.checkPrivateKey(privateKey))) || listed[0]
   const text = isShared ? String(own) : listed.join('')
   const pair = await loadConfiguredPair({ certificate: { ...file, text }, key })
   if (isShared) {
@@ -75,7 +79,7 @@ export async function parseLinkSources(sources: LinkSources): Promise<LinkTrust>
   return { trust: new Trust({ pair, mode: 'pki', accepted, names }), own, authorities }
 }
 
-/** Warns of this node's certificate, and of the authority that ends last. */
+/** Warns about the expiry of this node's certificate, and of the CA certificate that expires last. */
 export function linkWarnings({ own, authorities }: LinkTrust, nowMs: number): ConfigIssue[] {
   const [last] = authorities.toSorted((a, b) => b.validToDate.getTime() - a.validToDate.getTime())
   return Object.entries({ cluster_cert: own, cluster_ca_cert: last }).flatMap(([property, certificate]) => {

@@ -17,10 +17,13 @@ import { pressureThresholds } from '../../settings/memory-plan.ts'
 
 const warningEveryMs = 60_000
 
-/** What the kernel keeps for an idle TCP socket, with its inode and its entry in epoll. */
+/** Kernel memory for an idle TCP socket, with its inode and its entry in epoll. */
 const idleSocketBytes = 4096
 
-/** Loads nothing in a process that lives for a few seconds, and keeps no process alive. */
+/**
+ * Periodically returns free malloc blocks to the system. The native function is loaded only after the first
+ * interval, so a short-lived process never loads it. The timer does not keep the process alive.
+ */
 export function trimRegularly(clock: Clock, load = loadTrim): void {
   const loadOnce = once(load)
   const trim = () => {
@@ -36,7 +39,7 @@ export interface MemoryMeterOptions {
   readonly ledger: MemoryLedger
   /** Returns the counters of all workers. */
   readonly counters: () => readonly ProxyCounters[]
-  /** True if the files of bodies are on a tmpfs. */
+  /** True if the temporary files of buffered bodies are on a tmpfs. */
   readonly hasFilesInMemory: boolean
   readonly dropCaches?: GarbageReliefOptions['dropCaches']
 }
@@ -92,9 +95,9 @@ export interface LimitWatchOptions {
 }
 
 /**
- * Returns a function for each measurement. V8 sizes each heap as if it had the whole limit to itself, so it
- * must be told when the process comes near. The system ends a process at its limit without a word, so the
- * warning is all that tells the cause.
+ * Returns a callback to run after each memory measurement. V8 sizes each heap as if it had the entire limit
+ * to itself, so it is switched to saving memory when the process nears the limit. The system kills a process
+ * at its limit without a message, so the warning is the only evidence of the cause.
  */
 export function limitWatch({ clock, logger, save = saveMemory }: LimitWatchOptions) {
   const throttle = new LogThrottle(clock, warningEveryMs)

@@ -25,8 +25,9 @@ export function createResolver(config: PublicConfig, clock: Clock, counters?: Pr
 }
 
 /**
- * Returns the lookup for the servers of plugins, or undefined if no setting replaces the system's. The system
- * gets the names that `resolver` cannot find, since name servers for services often know only those.
+ * Returns the DNS lookup for servers that plugins connect to, or undefined if no setting replaces the
+ * system's lookup. Names that `resolver` cannot find fall back to the system, since a name server for
+ * services often resolves only service names.
  */
 export function pluginLookupOf(
   config: PublicConfig,
@@ -35,9 +36,10 @@ export function pluginLookupOf(
 ): LookupFunction | undefined {
   if (config['dns.servers'].length === 0 && !config['dns.hosts_file']) return undefined
   return (name, options, done) => {
-    const askSystem = () => system(name, options, done)
-    if (isIP(name)) askSystem()
-    else resolver.lookup(name, options, (error, ...found) => (error ? askSystem() : done(null, ...found)))
+    const lookupInSystem = () => system(name, options, done)
+    if (isIP(name)) lookupInSystem()
+    else
+      resolver.lookup(name, options, (error, ...found) => (error ? lookupInSystem() : done(null, ...found)))
   }
 }
 

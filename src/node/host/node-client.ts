@@ -1,5 +1,5 @@
-// The node that runs in a working directory. Commands use its control port, or signals if it does not
-// respond.
+// A client for the node that runs in a working directory. Commands use its control port, or signals if it
+// does not respond.
 
 import { systemClock } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
@@ -11,7 +11,7 @@ import { readControlAccess } from '../control/token.ts'
 import { WouldNotStop } from './errors.ts'
 import { findNodePid, type WorkingDir, workingDirAt } from './working-dir.ts'
 
-/** Interval of checks for the end of the process. */
+/** Interval of checks for the exit of the process. */
 const pollMs = 50
 /** Time for the system to remove a killed process. */
 const killedLimitMs = 5000
@@ -49,13 +49,13 @@ export class NodeClient {
   }
 
   /**
-   * Runs `question` on a new control connection.
-   * @throws {ControlAway} if the node does not answer, {ControlRefused} without permission
+   * Runs `send` on a new control connection.
+   * @throws {ControlAway} if the node does not respond, {ControlRefused} without permission
    */
-  async ask<T>(question: (client: ControlClient) => Promise<T>): Promise<T> {
+  async withConnection<T>(send: (client: ControlClient) => Promise<T>): Promise<T> {
     const client = await connectControl(this.#dir.controlFile, systemClock)
     try {
-      return await question(client)
+      return await send(client)
     } finally {
       await client.close()
     }
@@ -65,41 +65,41 @@ export class NodeClient {
     return this.#dir.path
   }
 
-  /** Returns the name of the person who runs this command, in a form that the node's Admin API believes. */
+  /** Returns the name of the person who runs this command, in a form that the node's Admin API can verify. */
   async signedUser(): Promise<string | undefined> {
     const access = await readControlAccess(this.#dir.controlFile)
     return access && signUser(localUser(), access.token)
   }
 
   /**
-   * Stops the node and waits for the end of its process. `quit` lets requests finish, then becomes `stop`,
-   * which becomes SIGKILL.
+   * Stops the node and waits for its process to exit. `quit` lets requests finish, then escalates to `stop`,
+   * which escalates to SIGKILL.
    * @param timeoutMs  for `quit`, counted from the end of the node's `proxy.drain_delay`
    * @param warn  called with a line for each of these steps
    * @throws {WouldNotStop} if the process survives SIGKILL
    */
-  async end(how: 'quit' | 'stop', timeoutMs: number, warn: (line: string) => void): Promise<void> {
+  async shutDown(how: 'quit' | 'stop', timeoutMs: number, warn: (line: string) => void): Promise<void> {
     if (how === 'quit') {
-      const delayMs = await this.#order('quit', warn)
-      if (await this.#gone(delayMs + timeoutMs)) return
+      const delayMs = await this.#sendCommand('quit', warn)
+      if (await this.#waitForExit(delayMs + timeoutMs)) return
       warn(`requests are still open after ${timeoutMs / 1000} s: stopping`)
     }
-    await this.#order('stop', warn)
-    if (await this.#gone(how === 'stop' ? timeoutMs : stopTimeoutMs)) return
+    await this.#sendCommand('stop', warn)
+    if (await this.#waitForExit(how === 'stop' ? timeoutMs : stopTimeoutMs)) return
     warn(`process ${this.pid} did not stop: killing it`)
     sendSignal(this.pid, 'SIGKILL')
-    if (!(await this.#gone(killedLimitMs))) throw new WouldNotStop(this.pid)
+    if (!(await this.#waitForExit(killedLimitMs))) throw new WouldNotStop(this.pid)
   }
 
-  /** Returns the time in ms for which the node says that it still accepts requests. */
-  async #order(order: 'quit' | 'stop', warn: (line: string) => void): Promise<number> {
+  /** Sends `quit` or `stop`. Returns the time in ms for which the node will still accept requests. */
+  async #sendCommand(command: 'quit' | 'stop', warn: (line: string) => void): Promise<number> {
     try {
-      const { pauses, delayMs = 0 } = await this.ask((client) => client[order]())
+      const { pauses, delayMs = 0 } = await this.withConnection((client) => client[command]())
       if (pauses) warn(pauseNotice)
       return delayMs
     } catch (error) {
-      // SIGTERM can stand for either order (`stop_on_sigterm`).
-      const signal = order === 'quit' ? 'SIGQUIT' : 'SIGINT'
+      // SIGTERM can mean either command (`stop_on_sigterm`).
+      const signal = command === 'quit' ? 'SIGQUIT' : 'SIGINT'
       if (!(await this.#isRunning())) return 0
       warn(`the node is not accepting commands (${describeError(error)}): sending ${signal}`)
       sendSignal(this.pid, signal)
@@ -107,7 +107,7 @@ export class NodeClient {
     }
   }
 
-  async #gone(limitMs: number): Promise<boolean> {
+  async #waitForExit(limitMs: number): Promise<boolean> {
     const deadline = systemClock.monotonic() + limitMs
     while (await this.#isRunning()) {
       if (systemClock.monotonic() > deadline) return false

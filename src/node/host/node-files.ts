@@ -28,7 +28,7 @@ export class NodeFiles implements CopyIdStore {
   #timer: Timer | undefined
   #check: Promise<void> | undefined
   #access: ControlAccess | undefined
-  /** False until the control file has got the address. */
+  /** False until the control file contains the address. */
   #isPublished = false
   #copyId: string | undefined
   /** Writes of the control file run one after the other. */
@@ -84,7 +84,7 @@ export class NodeFiles implements CopyIdStore {
 
   /**
    * Writes the control file, and keeps all three files in place until `withdraw`. A failed write is repeated
-   * and does not end the start: the local copy may have filled the disk by now, and the node can serve
+   * and does not prevent startup: the local copy may have filled the disk by now, and the node can serve
    * without both.
    */
   async publish(access: ControlAccess, { clock, logger }: Services): Promise<void> {
@@ -92,7 +92,9 @@ export class NodeFiles implements CopyIdStore {
     this.#access = access
     const throttle = new LogThrottle(clock)
     const onError = (error: unknown) =>
-      throttle.log('failed', (keptBack) => logger.warn('commands cannot find this node', { error, keptBack }))
+      throttle.log('failed', (suppressed) =>
+        logger.warn('commands cannot find this node', { error, keptBack: suppressed }),
+      )
     const schedule = () => {
       this.#timer = clock.after(checkIntervalMs, () => {
         this.#check = this.#restore(logger).catch(onError).then(schedule)

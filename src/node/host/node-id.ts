@@ -1,4 +1,4 @@
-// The forms in which Kong's tools expect the id of a node, a UUID, and the hash of its configuration.
+// Formats a node's id (a UUID) and its configuration hash as Kong's tools expect them.
 import { createHash } from 'node:crypto'
 
 export function nodeIdOf(name: string): string {
@@ -13,8 +13,8 @@ export function nodeIdOf(name: string): string {
 }
 
 /**
- * Returns what stands for the hash of a data plane's configuration in Kong's API, from the digest of its
- * position. Zeros mean none.
+ * Returns the equivalent of a data plane's `config_hash` in Kong's API, derived from the digest of its log
+ * position. All zeros mean that it has no configuration.
  */
 export function configHashOf(digest: string | null): string {
   return digest?.slice(0, 32) ?? '0'.repeat(32)

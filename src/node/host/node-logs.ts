@@ -30,17 +30,17 @@ export class NodeLogs {
   readonly #accessLogs: ReadonlyMap<string, string>
 
   /**
-   * @param usualOutput  of the node's own log, without `log_output`
+   * @param defaultOutput  the destination of the node's own log if `log_output` is not set
    * @throws the system's error if the node's own log can't be opened
    */
-  constructor(config: LogSettings, usualOutput: string) {
-    const { log_output: output = usualOutput, admin_access_log: path, access_log_format: format } = config
+  constructor(config: LogSettings, defaultOutput: string) {
+    const { log_output: output = defaultOutput, admin_access_log: path, access_log_format: format } = config
     this.threshold = new LogThreshold(config.log_level)
     this.#log = output === 'off' ? undefined : openLog(output, this.threshold)
     this.logger = this.#log?.logger ?? silentLogger
     this.#writer = new LogWriter({ clock: systemClock, logger: this.logger.scope('node') }, this.#log)
-    const paths = [config['proxy.access_log'], path].filter((one) => one !== 'off')
-    this.#accessLogs = new Map(paths.map((one) => [one, resolveOutputName(one)]))
+    const paths = [config['proxy.access_log'], path].filter((logPath) => logPath !== 'off')
+    this.#accessLogs = new Map(paths.map((logPath) => [logPath, resolveOutputName(logPath)]))
     if (path === 'off') return
     const lines = new LineBuffer({ path }, this.write, systemClock)
     this.adminAccessLog = new AccessLog({ format, clock: systemClock, lines })
@@ -84,7 +84,7 @@ export class NodeLogs {
 
 async function createFile(path: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true })
-  // An existing path may be a named pipe, and its reader would take the close for the end.
+  // An existing path may be a named pipe, and its reader would treat the close as end of file.
   if (await stat(path).catch(() => undefined)) return access(path, constants.W_OK)
   await (await open(path, appendFlags, 0o644)).close()
 }

@@ -1,5 +1,5 @@
-// Tells whether a node's files could fill an empty datastore. If they cannot, the node must hold on to its
-// local copy.
+// Checks whether a node's configuration files could fill an empty datastore. If they cannot, the node must
+// hold on to its local copy.
 
 import { inlineFiles, type NamedFile, readFiles } from '../../admin/declarative/reading/input-files.ts'
 import { parsePlainYaml } from '../../admin/declarative/yaml/plain-yaml.ts'
@@ -11,7 +11,7 @@ import type { Config } from '../../settings/config.ts'
 const parsedBytesMax = 64 * 1024
 
 /** False if the node has no files to apply, or if they are unreadable or have no entities. */
-export async function bringsConfiguration(config: Pick<Config, 'apply' | 'apply_text'>): Promise<boolean> {
+export async function hasOwnConfiguration(config: Pick<Config, 'apply' | 'apply_text'>): Promise<boolean> {
   try {
     const files = [...(await readFiles(config.apply, process.cwd())), ...inlineFiles(config.apply_text)]
     return files.some(listsEntities)
@@ -25,7 +25,7 @@ function listsEntities({ bytes }: NamedFile): boolean {
   const text = decodeText(bytes) ?? ''
   if (hasPlainList(text)) return true
   const document = loadYaml().parseDocument(text, { merge: true, logLevel: 'silent' })
-  // A placeholder without quotes is no valid YAML until it is filled in.
+  // A placeholder without quotes is not valid YAML until it is filled in.
   if (document.errors.length > 0) return true
   return Object.entries(document.toJS({ maxAliasCount: -1 }) ?? {}).some(
     ([name, list]) => !name.startsWith('_') && Object.keys(list ?? []).length > 0,

@@ -33,7 +33,10 @@ export function adminAddresses(config: Config): Readonly<Record<string, readonly
   return Object.fromEntries(required.map((name) => [name, listenersOf(config, [name])]))
 }
 
-/** Another program may have the default port of the newer Admin API, as older nodes start beside it. */
+/**
+ * True for `admin_listen` at its default. Another program may already use that port, which was fine for older
+ * versions, so it must not prevent startup.
+ */
 export function isOptional({ derived }: Config, setting: string): boolean {
   return setting === 'admin_listen' && derived.includes(setting)
 }
@@ -44,13 +47,16 @@ export async function requireFreePorts(listeners: ListenersBySetting): Promise<v
   if (taken.length > 0) throw new PortTaken(taken)
 }
 
-/** @throws {PortTaken} with the ports that a new process has no right to open, whether in use or not */
+/** @throws {PortTaken} with the ports that a new process has no permission to open, whether in use or not */
 export async function requirePermittedPorts(listeners: ListenersBySetting): Promise<void> {
   const forbidden = await findTaken(listeners, requirePermitted)
   if (forbidden.length > 0) throw new PortTaken(forbidden)
 }
 
-/** A right from `setcap` is lost with a change of the user, but each new process of Node has it again. */
+/**
+ * A capability from `setcap` is lost when the process changes its user, but each new Node process has it
+ * again, so the bind is retried in a child process.
+ */
 async function requirePermitted(options: ListenOptions): Promise<void> {
   const error = await tryPort(options).catch((thrown) => thrown)
   if (codeOf(error) !== 'EACCES') return

@@ -21,18 +21,18 @@ import { RemoteCalls } from '../../hybrid/remote-calls.ts'
 import { requireRemoteSchema } from '../../hybrid/remote-datastore.ts'
 import { type Config, type LoadedConfig, runsEmbedded } from '../../settings/config.ts'
 import { readCopyId } from '../control/token.ts'
-import { applicantOf, circumstancesOf, keepsCopy } from './applicant.ts'
+import { applicantOf, fingerprintOf, keepsCopy } from './applicant.ts'
 import { describeControlPlanes, openPostgres, requireChosenDatabase } from './datastore.ts'
-import { withObstacle } from './errors.ts'
+import { withCopyBlocker } from './errors.ts'
 import { parseLinkSources, readLinkSources } from './link-trust.ts'
-import { bringsConfiguration } from './own-configuration.ts'
+import { hasOwnConfiguration } from './own-configuration.ts'
 import { loadUsablePlugins } from './plugins.ts'
 import { requiredListeners, requirePermittedPorts } from './ports.ts'
 import { createUplink } from './uplink-options.ts'
 import { prepareWorkingDir, workingDirAt } from './working-dir.ts'
 
-/** Tries out the datastore as a start would, and changes nothing. */
-interface Trial {
+/** Tests the datastore as startup would, and changes nothing. */
+interface DatastoreCheck {
   readonly description: string
   readonly run: () => Promise<void>
 }
@@ -41,9 +41,10 @@ const services = { clock: systemClock, random: systemRandom, logger: silentLogge
 
 /**
  * @param activeKey  the id of the key that the running node uses
- * @param wouldPause  asks the running node whether it would keep its lease
+ * @param wouldPause  queries whether the running node would stay registered when it stops, and so keep its
+ *   lease
  * @throws the error with which a start would fail: the disk is full, a port is forbidden, a key is missing,
- *   or neither Postgres nor the local copy permits one
+ *   or neither Postgres nor the local copy permits a start
  */
 export async function requireRestartable(
   loaded: LoadedConfig,
@@ -52,7 +53,7 @@ export async function requireRestartable(
 ): Promise<void> {
   const { config } = loaded
   await prepareWorkingDir(config.working_dir, systemRandom)
-  // A supervisor may have given the running node the right to open low ports, which its user lacks.
+  // A supervisor may have given the running node permission to open low ports, which its user lacks.
   await requirePermittedPorts(requiredListeners(config))
   // The running node may have the last instance of a key that was removed from the settings.
   const keyring = new Keyring(config.keyring_keys)
@@ -63,49 +64,61 @@ export async function requireRestartable(
   const receipt = await readReceipt(receiptFile, await readCopyId(controlFile), keyring).catch(
     () => undefined,
   )
-  const user = {
-    heldCluster: async () => ((await bringsConfiguration(config)) ? undefined : clusterOf(receipt)),
+  const gateUser = {
+    heldCluster: async () => ((await hasOwnConfiguration(config)) ? undefined : clusterOf(receipt)),
     onRestored: () => undefined,
     onKeyMissing: async () => undefined,
   }
   const resources = new CleanupStack()
-  const trial = await (config.role === 'data_plane' ? tryControlPlane : tryPostgres)(config, user, resources)
+  const check = await (config.role === 'data_plane' ? tryControlPlane : tryPostgres)(
+    config,
+    gateUser,
+    resources,
+  )
   try {
-    await trial.run()
+    await check.run()
   } catch (thrown) {
     const error = asWriteOutage(thrown) ?? thrown
     if (codeOf(error) !== 'datastore-away' || !keepsCopy(config)) throw error
-    const obstacle = receipt
-      ? await findRestartObstacle(loaded, trial.description, receipt, await wouldPause())
+    const blocker = receipt
+      ? await findRestartBlocker(loaded, check.description, receipt, await wouldPause())
       : noReceiptReason
-    if (obstacle) throw withObstacle(error, obstacle)
+    if (blocker) throw withCopyBlocker(error, blocker)
   } finally {
     await resources.release()
   }
 }
 
-async function tryPostgres(config: Config, user: GateUser, resources: CleanupStack): Promise<Trial> {
+async function tryPostgres(
+  config: Config,
+  gateUser: GateUser,
+  resources: CleanupStack,
+): Promise<DatastoreCheck> {
   const { options, description } = await openPostgres(config, services, resources)
   const database = resources.use('database', new Database({ ...options, poolSize: 1 }, services))
-  database.gate.attach(user)
+  database.gate.attach(gateUser)
   return {
     description,
     run: () => requireChosenDatabase(config, database).then(() => requireUsable(database)),
   }
 }
 
-async function tryControlPlane(config: Config, user: GateUser, resources: CleanupStack): Promise<Trial> {
+async function tryControlPlane(
+  config: Config,
+  gateUser: GateUser,
+  resources: CleanupStack,
+): Promise<DatastoreCheck> {
   const { trust } = await parseLinkSources(await readLinkSources(config))
   const { uplink } = createUplink(config, trust, services)
   resources.use('link', uplink).start()
   const calls = new RemoteCalls(uplink, new Keyring(config.keyring_keys))
-  calls.gate.attach(user)
+  calls.gate.attach(gateUser)
   const run = () => requireRemoteSchema(calls, neededMigrations(ownModules))
   return { description: describeControlPlanes(config), run }
 }
 
 /**
- * The tests of a start, without its migrations.
+ * Runs the database checks of startup, without the migrations.
  * @throws {DatastoreAway} {PostgresTooOld}
  */
 async function requireUsable(database: Database): Promise<void> {
@@ -116,7 +129,7 @@ async function requireUsable(database: Database): Promise<void> {
   await database.requireWritable()
 }
 
-async function findRestartObstacle(
+async function findRestartBlocker(
   { config, path }: LoadedConfig,
   datastore: string,
   receipt: Receipt,
@@ -125,10 +138,10 @@ async function findRestartObstacle(
   const { plugins } = await loadUsablePlugins(config, path)
   const applicant = {
     ...(await applicantOf(config)),
-    circumstances: circumstancesOf(config, datastore, plugins),
+    circumstances: fingerprintOf(config, datastore, plugins),
   }
-  const obstacle = findStartBlocker(receipt, applicant, systemClock.now())
-  if (obstacle || keepsLease || applicant.mode === 'always') return obstacle
+  const blocker = findStartBlocker(receipt, applicant, systemClock.now())
+  if (blocker || keepsLease || applicant.mode === 'always') return blocker
   const reached = config.role === 'data_plane' ? 'a control plane' : 'Postgres'
   return `the running node can reach ${reached}, so it would leave the cluster`
 }

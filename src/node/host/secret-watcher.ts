@@ -8,7 +8,8 @@ import type { ConfigIssue } from '../../settings/errors.ts'
 import { listSecretFiles } from '../../settings/secret-files.ts'
 
 /**
- * The files are small. Polling also sees a swapped link and a network file system, which `fs.watch` misses.
+ * The files are small. Polling also sees a swapped symlink and a network file system, which `fs.watch`
+ * misses.
  */
 const intervalMs = 1000
 
@@ -33,10 +34,10 @@ export class SecretWatcher {
     this.#onRotated = onRotated
     this.#clock = clock
     this.#logger = logger.scope('node')
-    this.loop = every(clock, () => this.#round())
+    this.loop = every(clock, () => this.#poll())
   }
 
-  async #round(): Promise<number> {
+  async #poll(): Promise<number> {
     if (listSecretFiles(this.#config()).length > 0)
       await this.#read().catch((error) => this.#logger.error('secrets not applied', { error }))
     return intervalMs
@@ -44,16 +45,16 @@ export class SecretWatcher {
 
   async #read(): Promise<void> {
     const before = this.#config()
-    const { config: after, rotated, faults, warnings } = await rotatedConfig(before)
+    const { config: after, rotated, faults: errors, warnings } = await rotatedConfig(before)
     if (rotated.length > 0) {
       await this.#clock.sleep(settleMs, this.loop.signal)
       if (!isDeepStrictEqual((await rotatedConfig(before)).config, after)) return
     }
     // A reload in the meantime has read the files itself.
     if (this.#config() !== before || this.loop.signal.aborted) return
-    this.#logNew('secret file not used, the former secret stays', faults)
+    this.#logNew('secret file not used, the former secret stays', errors)
     this.#logNew('token file needs attention', warnings)
-    this.#logged = [...faults, ...warnings]
+    this.#logged = [...errors, ...warnings]
     if (rotated.length === 0) return
     this.#onRotated(after)
     this.#logger.info('secrets read again', { settings: rotated })

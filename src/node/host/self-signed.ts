@@ -25,7 +25,7 @@ const [serverAuth, clientAuth] = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2']
 
 const profiles = {
   listener: {
-    // The subject is that of Kong 0.8 (kong/cli/utils/ssl.lua), in its order, but for the organization.
+    // The subject is that of Kong 0.8 (kong/cli/utils/ssl.lua), in its order, except for the organization.
     subject: [
       ['2.5.4.6', 'US'],
       ['2.5.4.8', 'California'],
@@ -51,7 +51,7 @@ const profiles = {
 
 /**
  * Returns a certificate with a new P-256 key.
- * @param use  a listener on localhost, or both ends of a link
+ * @param use  a listener on localhost, or both ends of a link between a control plane and a data plane
  */
 export function makeSelfSigned(options: SelfSignedOptions, use: keyof typeof profiles = 'listener'): KeyPair {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
@@ -83,7 +83,7 @@ function certificateOf(
   return sequence(body, ecdsaWithSha256, bits(sign('sha256', body, privateKey)))
 }
 
-/** The certificate is no authority, so trusting it does not mean trusting others that its key has signed. */
+/** The certificate is not a CA, so trusting it does not mean trusting others that its key has signed. */
 function extensions({ host, addresses, purposes }: Profile): Buffer[] {
   const names = sequence(
     element(0x82, Buffer.from(host)),

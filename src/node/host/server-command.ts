@@ -1,11 +1,12 @@
-// Runs a command of a plugin server, without a shell, in a process group that ends with the node.
+// Runs a command of a plugin server, without a shell, in a process group that is terminated when the node
+// exits.
 import { spawn } from 'node:child_process'
 import type { Readable } from 'node:stream'
 import { describeError } from '../../base/errors.ts'
 
 /**
- * A node that gets SIGKILL cannot end its children, so this script does: it reads the id of a group, and
- * waits for the end of its input. The group gets two seconds to end by itself.
+ * A node that gets SIGKILL cannot terminate its children, so this script does: it reads a process group id,
+ * waits for the end of its input, and then sends SIGTERM. SIGKILL follows after two seconds.
  */
 const watchdogScript = 'read group || exit; read _; kill -TERM -$group && sleep 2 && kill -KILL -$group'
 
@@ -33,7 +34,7 @@ export function startCommand([program = '', ...args]: readonly string[], cwd: st
     child.on('exit', (code, signal) => resolve(code ?? String(signal)))
     // A server must not run without its watchdog.
     watchdog.on('exit', () => child.kill('SIGKILL'))
-    for (const one of [child, watchdog]) one.on('error', (error) => resolve(describeError(error)))
+    for (const spawned of [child, watchdog]) spawned.on('error', (error) => resolve(describeError(error)))
   }).finally(() => {
     for (const { pid } of [child, watchdog]) if (pid) killGroup(pid)
   })
@@ -52,6 +53,6 @@ function killGroup(pid: number): void {
   try {
     process.kill(-pid, 'SIGKILL')
   } catch {
-    // The group has ended, or its remaining processes have changed their user.
+    // The group has exited, or its remaining processes have changed their user.
   }
 }

@@ -1,4 +1,4 @@
-// Asks a plugin server for its plugins.
+// Runs a plugin server's query command, which prints the server's plugins and their schemas.
 import { stat } from 'node:fs/promises'
 import { basename, resolve } from 'node:path'
 import type { Readable } from 'node:stream'
@@ -13,27 +13,35 @@ import { startCommand } from './server-command.ts'
 
 /** A server with plugins in TypeScript compiles them first. */
 const queryLimitMs = 30_000
-/** This is room for hundreds of schemas. */
+/** Enough for hundreds of schemas. */
 const outputLengthMax = 2 ** 22
 const quotedLengthMax = 500
-/** Linux cuts the path of a socket here, see unix(7). */
+/** Linux truncates a socket path at this length, see unix(7). */
 const socketBytesMax = 107
 
 const printedPlugin = z
   .object({ Name: z.string().min(1), Priority: z.number(), Phases: z.array(z.string()), Schema: z.unknown() })
-  .transform((one) => ({ name: one.Name, priority: one.Priority, phases: one.Phases, schema: one.Schema }))
+  .transform((info) => ({
+    name: info.Name,
+    priority: info.Priority,
+    phases: info.Phases,
+    schema: info.Schema,
+  }))
 const printedServer = z.object({
   Protocol: z.enum(['ProtoBuf:1', 'MsgPack:1']).default('MsgPack:1'),
   SocketPath: z.string().optional(),
   Plugins: z.array(printedPlugin).min(1),
 })
 
-/** Returns the version of the server's entry. A failure is a version too, which the loader reports. */
+/**
+ * Returns the query result as canonical JSON, which serves as the version of the server's plugin entry. A
+ * failure is encoded in the same way, and the loader reports it.
+ */
 export async function queryServer(setting: ServerSetting, cwd: string): Promise<string> {
   const result: QueryResult = await describeServer(setting, cwd).catch((error) => ({
     failure: describeError(error),
   }))
-  // Go prints members in random order, which a reload would take for a change.
+  // Go prints members in random order, which a reload would mistake for a change.
   return JSON.stringify(result, (_, value) =>
     isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value,
   )
@@ -49,26 +57,26 @@ async function describeServer(setting: ServerSetting, cwd: string): Promise<Plug
     throw new Error(`the path ${socket} is longer than ${socketBytesMax} bytes`)
   // A plugin in Go has the name of its program, and that file has all of its code.
   const program = protocol === 'ProtoBuf:1' && start?.find((word) => basename(word) === plugins[0]?.name)
-  const codeVersion = program ? await stampOf(resolve(cwd, program)) : undefined
+  const codeVersion = program ? await fileVersionOf(resolve(cwd, program)) : undefined
   return { name, start, socket, timeoutMs, protocol, plugins, loadErrors, codeVersion }
 }
 
-async function runQuery(words: readonly string[], cwd: string) {
-  const { stdout, stderr, ended, kill } = startCommand(words, cwd)
+async function runQuery(command: readonly string[], cwd: string) {
+  const { stdout, stderr, ended, kill } = startCommand(command, cwd)
   const timer = systemClock.after(queryLimitMs, () => {
     const error = new Error(`its query did not finish within ${queryLimitMs / 1000} s`)
     for (const stream of [stdout, stderr]) stream.destroy(error)
     kill()
   })
   try {
-    const [output, errors, end] = await Promise.all([readOutput(stdout), readOutput(stderr), ended])
-    const server = end === 0 && findServer(output)
+    const [output, errors, exitStatus] = await Promise.all([readOutput(stdout), readOutput(stderr), ended])
+    const server = exitStatus === 0 && findServer(output)
     const loadErrors = findLoadErrors(`${output}\n${errors}`)
     if (server) return { ...server, loadErrors }
-    const fault = end === 0 ? 'did not print a valid plugin list' : `exited with ${end}`
+    const problem = exitStatus === 0 ? 'did not print a valid plugin list' : `exited with ${exitStatus}`
     const quote =
       loadErrors.join('; ') || `${output} ${errors}`.replace(/\s+/g, ' ').trim().slice(-quotedLengthMax)
-    throw new Error(`its query ${fault}${quote && `: ${quote}`}`)
+    throw new Error(`its query ${problem}${quote && `: ${quote}`}`)
   } finally {
     timer.cancel()
     kill()
@@ -85,7 +93,7 @@ async function readOutput(stream: Readable): Promise<string> {
   return output
 }
 
-/** Plugins print when they load, so the answer may be one line among others. */
+/** Plugins print when they load, so the plugin list may be one line among others. */
 function findServer(output: string): z.infer<typeof printedServer> | undefined {
   return [output, ...output.split('\n')]
     .filter((text) => text.includes('"Phases"'))
@@ -102,7 +110,7 @@ function findLoadErrors(output: string): string[] {
     .map((line) => line.slice(0, quotedLengthMax))
 }
 
-async function stampOf(path: string): Promise<string | undefined> {
+async function fileVersionOf(path: string): Promise<string | undefined> {
   const file = await stat(path).catch(() => undefined)
   return file?.isFile() ? `${file.ino} ${file.ctimeMs}` : undefined
 }

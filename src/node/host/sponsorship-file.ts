@@ -1,5 +1,6 @@
-// The data planes that this node sponsors. The file lies beside the node's name, since it binds every later
-// run with that name, whether it keeps a local copy or not.
+// Stores the data planes that this node sponsors (vouches for while they cannot register during an outage).
+// The file is next to the node's name file, since the obligation applies to every later run with that name,
+// whether it keeps a local copy or not.
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { z } from 'zod'
@@ -8,7 +9,7 @@ import { syncFolder } from '../../base/os/sync-folder.ts'
 import type { SponsorshipStorage } from '../../cluster/membership/sponsorships.ts'
 import { WorkingDirUnusable } from './errors.ts'
 
-/** Stored: fields may only be added. */
+/** On-disk format: fields may only be added. `life` is the generation of a registration. */
 const sponsorships = z.array(
   z.object({
     identity: z.object({

@@ -54,12 +54,15 @@ function clusterProblems(status: NodeStatus): StatusProblem[] {
   }
   return [
     ...describeDegradedNodes(unableNodes).map((message) => ({ subject: 'unable-nodes', message })),
-    ...accessDifferences.map((one) => ({ subject: one.setting, message: describeDifference(one) })),
+    ...accessDifferences.map((difference) => ({
+      subject: difference.setting,
+      message: describeDifference(difference),
+    })),
     ...(shared ? [shared] : []),
   ].map((problem) => ({ kind: 'cluster', severity: 'warning', ...problem }))
 }
 
-/** A node that starts or stops is not ready and lacks workers, but that is no problem. */
+/** A node that starts or stops is not ready and lacks workers, but that is not a problem. */
 function nodeProblems({ ready, waitsFor, excluded, workers, copy }: NodeStatus): StatusProblem[] {
   const states = [
     ['waiting', 'critical', waitsFor !== undefined],
@@ -69,8 +72,8 @@ function nodeProblems({ ready, waitsFor, excluded, workers, copy }: NodeStatus):
     ['failed-copy', 'warning', copy?.state === 'failed'],
     ['started-from-copy', 'warning', copy?.resumedMs !== undefined],
   ] as const
-  const problems = states.flatMap(([subject, severity, holds]): StatusProblem[] =>
-    holds ? [{ kind: 'node', subject, severity }] : [],
+  const problems = states.flatMap(([subject, severity, applies]): StatusProblem[] =>
+    applies ? [{ kind: 'node', subject, severity }] : [],
   )
   if (copy?.behind === undefined) return problems
   const message = `This node is missing changes, and ${copy.behind}`

@@ -1,4 +1,4 @@
-// Lets a thread go on after a custom plugin has forgotten a promise or thrown in a timer.
+// Keeps a thread running after a custom plugin has left a promise rejection unhandled or thrown in a timer.
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -9,7 +9,7 @@ export interface UnhandledErrorsDeps {
   readonly clock: Clock
   readonly logger: Logger
   readonly counters: PluginCounters
-  /** Gets the errors that may be Troop's own, and has to end the thread. */
+  /** Gets the errors that may be Troop's own, and must terminate the thread. */
   readonly fail: (error: unknown) => void
 }
 
@@ -21,8 +21,8 @@ export function unhandledErrorListener(deps: UnhandledErrorsDeps): NodeJS.Uncaug
     const culprit = culpritOf(error, origin === 'unhandledRejection')
     if (!culprit) return fail(error)
     counters.add('unhandledErrors')
-    logThrottle.log(culprit.plugin ?? '', (keptBack) =>
-      logger.error('a plugin has left an error unhandled', { ...culprit, error, keptBack }),
+    logThrottle.log(culprit.plugin ?? '', (suppressed) =>
+      logger.error('a plugin has left an error unhandled', { ...culprit, error, keptBack: suppressed }),
     )
   }
 }

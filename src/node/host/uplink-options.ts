@@ -1,4 +1,4 @@
-// The link of a data plane, from its settings.
+// Creates a data plane's link to its control planes (the uplink) from its settings.
 import { type Address, parseAddress } from '../../base/net/address.ts'
 import { LinkDialer } from '../../hybrid/tls/link-dialer.ts'
 import type { Trust } from '../../hybrid/tls/trust.ts'

@@ -23,9 +23,12 @@ export interface WorkingDir {
   readonly nameFile: string
   /** See sponsorship-file.ts. */
   readonly sponsorshipFile: string
-  /** The cluster id and the database address of the last run, see claim-file.ts. */
+  /** The cluster id and the database address of the last run, see cluster-marker-file.ts. */
   readonly clusterFile: string
-  /** The local copy of the datastore, and the receipt in it. Only the owner may enter. */
+  /**
+   * The local copy of the datastore, and in it the receipt, which records what the node may have
+   * acknowledged. Only the owner may enter.
+   */
   readonly copyDir: string
   readonly receiptFile: string
   /** The self-signed certificate and its key. */
@@ -53,7 +56,7 @@ export function workingDirAt(path: string): WorkingDir {
 
 /**
  * Creates missing directories. Returns true if `path` was missing.
- * @throws {WorkingDirUnusable} if it is full, no directory, or not accessible
+ * @throws {WorkingDirUnusable} if it is full, not a directory, or not accessible
  */
 export async function prepareWorkingDir(path: string, random: Random): Promise<boolean> {
   const existing = await ifExists(stat(path)).catch((error) => {
@@ -74,18 +77,18 @@ export async function prepareWorkingDir(path: string, random: Random): Promise<b
       throw new WorkingDirUnusable(path, `is not ${ability}`, error)
     })
   }
-  await requireRoom(path, random)
+  await requireFreeSpace(path, random)
   return existing === undefined
 }
 
 /** More than a node stores there, except for logs and the local copy. */
-const roomBytes = 64 * 1024
+const probeBytes = 64 * 1024
 
 /** Only a test write shows whether there is space. */
-async function requireRoom(path: string, random: Random): Promise<void> {
+async function requireFreeSpace(path: string, random: Random): Promise<void> {
   const probe = join(path, `room.${random.hex(4)}`)
   try {
-    await writeFile(probe, Buffer.alloc(roomBytes), { flush: true })
+    await writeFile(probe, Buffer.alloc(probeBytes), { flush: true })
   } catch (error) {
     throw new WorkingDirUnusable(path, 'cannot be written to', error)
   } finally {
@@ -118,7 +121,7 @@ export async function lockWorkingDir(dir: WorkingDir): Promise<ContainerLock> {
 
 /**
  * Returns the pid of the node that runs in the directory. Nodes up to 0.3.0 have a pid file but no lock.
- * @throws {NodeElsewhere} if the pid is one of another container
+ * @throws {NodeElsewhere} if the pid belongs to another container
  */
 export async function findNodePid(dir: WorkingDir): Promise<number | undefined> {
   const holder = await lockHolder(dir.lockFile)

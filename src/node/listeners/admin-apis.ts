@@ -30,7 +30,7 @@ export interface AdminApisOptions
     Omit<GatewayAdminOptions, keyof Kong08AdminOptions | 'nodeId' | 'redaction'> {
   readonly config: Config
   readonly accessLog?: AdminSetup['accessLog']
-  /** Of this node in the cluster. */
+  /** This node's name in the cluster. */
   readonly name: string
   /** For HTTPS; undefined without it. */
   readonly pair: KeyPair | undefined
@@ -110,13 +110,13 @@ function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
 }
 
 /**
- * Returns the URL at which people on other machines reach the page, HTTPS if possible. A loopback address
+ * Returns the URL at which people on other machines reach the Admin UI, HTTPS if possible. A loopback address
  * counts only if the whole cluster is on one machine.
  * @param listeners   bound addresses by setting
  * @param advertised  this node's address in the cluster
  */
-export function pageUrl(listeners: Readonly<Record<string, string>>, advertised: string): string | null {
-  const own = parseAddress(advertised)?.host ?? ''
+export function adminUiUrl(listeners: Readonly<Record<string, string>>, advertised: string): string | null {
+  const advertisedHost = parseAddress(advertised)?.host ?? ''
   for (const [scheme, setting] of [
     ['https', 'admin_ssl_listen'],
     ['http', 'admin_listen'],
@@ -124,8 +124,8 @@ export function pageUrl(listeners: Readonly<Record<string, string>>, advertised:
     const named = Object.entries(listeners).filter(([name]) => name.startsWith(setting))
     const address = named
       .flatMap(([, text]) => parseAddress(text) ?? [])
-      .map((bound) => reachableAddress(bound, own))
-      .find(({ host }) => !isWildcardHost(host) && (!isLoopback(host) || isLoopback(own)))
+      .map((bound) => reachableAddress(bound, advertisedHost))
+      .find(({ host }) => !isWildcardHost(host) && (!isLoopback(host) || isLoopback(advertisedHost)))
     if (address) return `${scheme}://${formatAddress(address)}`
   }
   return null

@@ -14,9 +14,9 @@ import { tlsPolicyOf } from '../host/network-options.ts'
 
 export interface StatusListenerOptions extends OpenServerOptions {
   readonly config: Config
-  /** Returns the reason why the start waits; undefined if it does not. */
+  /** Returns the reason why startup is blocked; undefined if it is not. */
   readonly delay: () => string | undefined
-  /** If true, `/status` answers during the start too. */
+  /** If true, `/status` also responds during startup. */
   readonly hasEarlyStatus: boolean
 }
 
@@ -69,7 +69,7 @@ export class StatusListener {
   #startingSources(): StatusSources {
     const { config, delay, hasEarlyStatus } = this.#options
     const reason = () => delay() ?? 'the node starts'
-    const refuse = () => {
+    const reject = () => {
       throw new NodeStarts(reason())
     }
     const state = {
@@ -77,7 +77,7 @@ export class StatusListener {
       datastore: { reachable: false },
       position: null,
     }
-    const status = hasEarlyStatus ? () => noTraffic : refuse
-    return { health: () => ({ ready: false, reason: reason(), ...state }), status, metrics: refuse }
+    const status = hasEarlyStatus ? () => noTraffic : reject
+    return { health: () => ({ ready: false, reason: reason(), ...state }), status, metrics: reject }
   }
 }

@@ -1,4 +1,4 @@
-// Connects the Admin APIs with the parts of the node. A reload calls for the options again.
+// Connects the Admin APIs with the parts of the node. A reload rebuilds the options.
 
 import { hostname } from 'node:os'
 import { ChangeLog } from '../../admin/history/change-log.ts'

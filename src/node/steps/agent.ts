@@ -1,5 +1,5 @@
-// Puts the agent together, with the health checks that its catalog feeds. Nothing reaches the datastore or
-// other nodes yet.
+// Assembles the agent (the node's main thread), with the health checks that its catalog feeds. Nothing
+// reaches the datastore or other nodes yet.
 
 import type { Zones } from '../../base/net/zones.ts'
 import { deadlineBuffer } from '../../base/threads/deadline.ts'
@@ -22,7 +22,7 @@ import type { VaultWatcher } from '../agent/vault-watcher.ts'
 import { openCopyFolder } from '../host/copy-folder.ts'
 import { findZones, identify, rename } from '../host/identity.ts'
 import { createResolver } from '../host/network-options.ts'
-import { bringsConfiguration } from '../host/own-configuration.ts'
+import { hasOwnConfiguration } from '../host/own-configuration.ts'
 import { entitiesOf, namesWithAllConfigs, routePlugins } from '../host/plugins.ts'
 import { sponsorshipFile } from '../host/sponsorship-file.ts'
 import type { WithDatastore } from './datastore.ts'
@@ -38,18 +38,24 @@ export interface WithAgent extends WithDatastore {
   readonly lostChanges: LostChangesFiles
   /** Undefined without `vault_fs_prefix`. */
   readonly vault: VaultWatcher | undefined
-  /** Returns the present files each time. */
+  /** Returns the current files each time. */
   readonly vaultSources: () => VaultSources
 }
 
 export async function createAgent(node: WithDatastore): Promise<WithAgent> {
-  const { setup, services, life, later, datastore } = node
+  const { setup, services, lifecycle, laterParts, datastore } = node
   const { clock, logger } = services
   const { config } = setup
-  const folder = await openCopyFolder(config, node.nodeFiles, datastore.keyring, services, life.resources)
+  const folder = await openCopyFolder(
+    config,
+    node.nodeFiles,
+    datastore.keyring,
+    services,
+    lifecycle.resources,
+  )
   const resolver = createResolver(node.setup.config, node.services.clock)
   const zones = findZones(config)
-  const upstreams = life.resources.use('upstreams', createMonitor(node, resolver, zones))
+  const upstreams = lifecycle.resources.use('upstreams', createMonitor(node, resolver, zones))
   const lostChanges = new LostChangesFiles(node.dir, () => setup.plugins)
   const agent: Agent = new Agent({
     ...copyOptions(folder, config, datastore, () => setup.plugins),
@@ -67,20 +73,20 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
       rename: () => rename(config, agent.cluster.registration.address),
       staleness: stalenessOf(config),
       answers: { [permitsMethod]: (params) => permits.receive(params) },
-      load: () => later.features?.named('activity').load(),
+      load: () => laterParts.features?.named('activity').load(),
     },
     cacheBytes: cacheBytesOf(config).agent,
     filterKeysMax: config.filter_keys_max,
     retention: retentionOf(config),
-    isFar: config['cluster.profile'] === 'wan',
+    isRemote: config['cluster.profile'] === 'wan',
     settle: () => upstreams.settle(),
     saveLoss: (loss) => lostChanges.save(loss),
-    bringsConfiguration: () => bringsConfiguration(config),
+    bringsConfiguration: () => hasOwnConfiguration(config),
     services,
   })
-  later.cluster = agent.cluster
+  laterParts.cluster = agent.cluster
   const ackTimeoutMs = () => setup.config['cluster.ack_timeout']
-  const permits: NodePermits = life.resources.use(
+  const permits: NodePermits = lifecycle.resources.use(
     'places',
     new NodePermits(agent.cluster, clock, ackTimeoutMs, datastore.decidePermits?.bind(null, agent)),
   )
@@ -95,9 +101,9 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
   return { ...node, agent, upstreams, resolver, zones, permits, lostChanges, vault, vaultSources }
 }
 
-/** @param onChange  called before the later parts hear of a change */
+/** @param onChange  called before the workers and features are notified of a change */
 async function watchVault(
-  { setup, services, life, later }: WithDatastore,
+  { setup, services, lifecycle, laterParts }: WithDatastore,
   { catalog }: Agent,
   onChange: () => void,
 ): Promise<VaultWatcher | undefined> {
@@ -112,13 +118,13 @@ async function watchVault(
     plugins: () => routePlugins(setup.plugins),
     onChange() {
       onChange()
-      later.workers?.notifyAll('takeVaultFiles', watcher.files)
-      for (const part of later.features?.parts ?? []) part.onVaultFilesChanged?.()
+      laterParts.workers?.notifyAll('takeVaultFiles', watcher.files)
+      for (const part of laterParts.features?.parts ?? []) part.onVaultFilesChanged?.()
     },
     clock: services.clock,
     logger: services.logger.scope('node'),
   })
-  await life.resources.use('files of the vault', watcher).start()
+  await lifecycle.resources.use('files of the vault', watcher).start()
   return watcher
 }
 
@@ -149,7 +155,7 @@ function clusterSettings({ options, setup, services }: WithDatastore) {
   } satisfies Partial<AgentOptions['cluster']>
 }
 
-/** With `refuse`, all threads share the deadline after which they serve nothing. */
+/** With `cluster.on_stale: refuse`, all threads share the deadline after which they reject all requests. */
 function stalenessOf(config: Config): ClusterOptions['staleness'] {
   const maxMs = config['cluster.max_staleness']
   if (maxMs === undefined) return undefined

@@ -11,7 +11,7 @@ import { readStatus } from './node-status.ts'
 
 /** Does nothing if the port is open already. */
 export async function openControl(node: FeatureNode): Promise<void> {
-  const { life, later, listeners, nodeFiles, controlToken: token } = node
+  const { lifecycle, laterParts, listeners, nodeFiles, controlToken: token } = node
   const { clock, logger } = node.services
   if (listeners.bound.cluster_listen_rpc) return
   const server = await createControlServer({
@@ -19,22 +19,23 @@ export async function openControl(node: FeatureNode): Promise<void> {
     token,
     methods: methodsOf(node),
     requireStarted: () => {
-      if (life.state === 'starting') throw new NodeWaits(later.waitingRoom?.reason ?? 'it is starting')
+      if (lifecycle.state === 'starting')
+        throw new NodeWaits(laterParts.startupWait?.reason ?? 'it is starting')
     },
     logger: logger.scope('control'),
     clock,
   })
-  life.resources.use('control', server)
+  lifecycle.resources.use('control', server)
   listeners.add('cluster_listen_rpc', server.address)
-  life.resources.defer('control file', () => nodeFiles.withdraw())
+  lifecycle.resources.defer('control file', () => nodeFiles.withdraw())
   const access = { address: formatAddress(server.address), token }
   await nodeFiles.publish(access, { clock, logger: logger.scope('node') })
 }
 
 function methodsOf(node: FeatureNode): ControlMethods {
-  const { agent, features, later } = node
-  /** A data plane would show a cluster of one. */
-  const wholeCluster = () => {
+  const { agent, features, laterParts } = node
+  /** Returns the cluster, or throws on a data plane, which would show a cluster of one node. */
+  const requireFullCluster = () => {
     if (node.datastore.uplink) throw new NeedsPostgres()
     return agent.cluster
   }
@@ -47,25 +48,25 @@ function methodsOf(node: FeatureNode): ControlMethods {
       return { ...status, ...compared, problems: status.problems?.slice(0, problemsMax) ?? [] }
     },
     reload: async () => {
-      assert(later.reloader, 'a node that starts takes no reload')
-      return { ...(await later.reloader.reload()), path: node.options.configPath ?? null }
+      assert(laterParts.reloader, 'a node that starts takes no reload')
+      return { ...(await laterParts.reloader.reload()), path: node.options.configPath ?? null }
     },
     stop: () => stopOnCommand(node, 'stop'),
     quit: () => stopOnCommand(node, 'quit'),
     wouldPause: () => agent.cluster.registration.wouldPause(),
-    positions: () => wholeCluster().positions(),
+    positions: () => requireFullCluster().positions(),
     ownPosition: () => agent.cluster.positions({ isReport: true }),
-    reachability: () => wholeCluster().query.reachability(),
-    explain: (question) => features.named('explain').explain(question),
-    verify: async (request) => Object.fromEntries(await wholeCluster().query.verify(request)),
+    reachability: () => requireFullCluster().query.reachability(),
+    explain: (request) => features.named('explain').explain(request),
+    verify: async (request) => Object.fromEntries(await requireFullCluster().query.verify(request)),
     compareCopies: (request) => {
-      wholeCluster()
+      requireFullCluster()
       return agent.copyVerifier.step(request)
     },
     forceLeave: ({ name, prune }) => agent.cluster.forceLeave(name, prune),
-    removeFailed: ({ prune }) => wholeCluster().removeFailed(prune),
+    removeFailed: ({ prune }) => requireFullCluster().removeFailed(prune),
     rotateKey: async () => {
-      const cluster = wholeCluster()
+      const cluster = requireFullCluster()
       if (node.setup.config['cluster.encrypt'].length > 0) throw new KeyConfigured()
       await features.named('problems').expected.requireWritable()
       return cluster.rotateKey()
@@ -73,10 +74,10 @@ function methodsOf(node: FeatureNode): ControlMethods {
   }
 }
 
-async function stopOnCommand({ life, agent }: FeatureNode, how: 'stop' | 'quit'): Promise<Stopping> {
-  life.stop(how)
-  if (life.state === 'starting') return { pauses: false }
-  const { remainingMs: delayMs } = life.drainDelay
+async function stopOnCommand({ lifecycle, agent }: FeatureNode, how: 'stop' | 'quit'): Promise<Stopping> {
+  lifecycle.stop(how)
+  if (lifecycle.state === 'starting') return { pauses: false }
+  const { remainingMs: delayMs } = lifecycle.drainDelay
   if (delayMs > 0) return { pauses: await agent.cluster.registration.wouldPause(), delayMs }
   return { pauses: (await agent.cluster.registration.depart()) === 'paused' }
 }

@@ -1,5 +1,5 @@
-// The datastore of a node with Postgres. Starts the embedded server if the node has one, and opens the pools
-// of connections.
+// The datastore of a node with Postgres. Starts the embedded server if the node has one, and opens the
+// connection pools.
 import { withTimeout } from '../../base/clock.ts'
 import { TroopError } from '../../base/errors.ts'
 import { Mesh, type MeshOptions } from '../../cluster/mesh.ts'
@@ -14,35 +14,35 @@ import { postgresSuspects } from '../../datastore/rows/suspect-rows.ts'
 import { postgresCounters } from '../../limits/counters/postgres-counters.ts'
 import type { Agent } from '../agent/agent.ts'
 import { type MeshDatastore, postgresDatastore } from '../agent/agent-datastore.ts'
-import { openCopyDetector } from '../host/claim-file.ts'
+import { openCopyDetector } from '../host/cluster-marker-file.ts'
 import {
   describeServer,
   loginOf,
   migrationModules,
   openPostgres,
   requireChosenDatabase,
-  requireOwnVersion,
+  requireCompatibleSchema,
   type SystemServices,
 } from '../host/datastore.ts'
 import { entitiesOf } from '../host/plugins.ts'
 import { type RowWriterOptions, rowWriter } from '../workers/row-writer.ts'
 import type { NodeDatastore, WithPlugins } from './node-datastore.ts'
 
-/** Time for running queries at a stop. Their callers have stopped already. */
+/** Time for running queries to finish at shutdown. Their callers have stopped already. */
 const databaseStopMs = 2000
 
 export async function openDatabase(node: WithPlugins): Promise<NodeDatastore> {
-  const { setup, services, life } = node
+  const { setup, services, lifecycle } = node
   const logger = services.logger.scope('database')
-  const opened = await openPostgres(setup.config, services, life.resources, life.interruption)
+  const opened = await openPostgres(setup.config, services, lifecycle.resources, lifecycle.interruption)
   let { description } = opened
   const database = new Database(opened.options, {
     logger,
     needed: () => neededMigrations(migrationModules(setup.plugins)),
   })
-  life.resources.defer('database', () => closeDatabase(database, services))
+  lifecycle.resources.defer('database', () => closeDatabase(database, services))
   await requireChosenDatabase(setup.config, database)
-  // Between datacenters, a new connection costs a request too many round trips.
+  // Between datacenters, a new connection adds too many round trips to a request.
   if (setup.config['cluster.profile'] === 'wan') database.keepWarm()
   else database.keepOne()
   const datastore = postgresDatastore(database, services.clock, logger)
@@ -63,8 +63,8 @@ export async function openDatabase(node: WithPlugins): Promise<NodeDatastore> {
     countAll: postgresCounters(database),
     attach: (host) => new Mesh({ ...meshOptions(node, datastore), copyDetector, links }, host),
     writerOf: (agent) => writerOf(node, database, agent),
-    requireSchema: (plugins) => requireOwnVersion(database, plugins),
-    takeSecrets(config) {
+    requireSchema: (plugins) => requireCompatibleSchema(database, plugins),
+    applySecrets(config) {
       database.changeLogin(loginOf(config))
       if (config.database) description = describeServer(database.options)
       database.changeKeys(config.keyring_keys)

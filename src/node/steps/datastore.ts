@@ -1,4 +1,4 @@
-// Loads the plugins, and opens the way to the datastore that the role has: Postgres (database.ts), or a link
+// Loads the plugins, and opens the datastore for the node's role: Postgres (database.ts), or a link
 // to a control plane (uplink.ts). The later steps work with either.
 import { describeError } from '../../base/errors.ts'
 import type { Config } from '../../settings/config.ts'
@@ -15,26 +15,26 @@ export interface WithDatastore extends WithPlugins {
   readonly datastore: NodeDatastore
 }
 
-export async function openDatastore(earlier: WithStatus): Promise<WithDatastore> {
-  const { options, services, life, later } = earlier
-  const setup = await loadPlugins(earlier)
+export async function openDatastore(baseNode: WithStatus): Promise<WithDatastore> {
+  const { options, services, lifecycle, laterParts } = baseNode
+  const setup = await loadPlugins(baseNode)
   const { role } = setup.config
   const linkCertificates = role === 'traditional' ? undefined : await readLinkCertificates(setup, services)
-  const node = { ...earlier, setup, linkCertificates }
+  const node = { ...baseNode, setup, linkCertificates }
   const datastore = await (role === 'data_plane' ? (await import('./uplink.ts')).openUplink : openDatabase)(
     node,
   )
   options.report(`database...........${datastore.description}`)
   warnOtherCluster(datastore, services)
-  // A removed secret must also end on a node that starts or drains, which can take minutes.
-  const takeSecrets = (config: Config) => {
+  // A removed secret must also stop working on a node that starts or drains, which can take minutes.
+  const applySecrets = (config: Config) => {
     setup.config = config
-    datastore.takeSecrets(config)
-    later.cluster?.onKeysChanged()
-    later.admins?.reload()
+    datastore.applySecrets(config)
+    laterParts.cluster?.onKeysChanged()
+    laterParts.admins?.reload()
   }
-  const watcher = new SecretWatcher(() => setup.config, takeSecrets, services)
-  life.resources.use('secret files', watcher.loop).start()
+  const watcher = new SecretWatcher(() => setup.config, applySecrets, services)
+  lifecycle.resources.use('secret files', watcher.loop).start()
   return { ...node, datastore }
 }
 

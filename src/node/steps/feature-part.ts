@@ -20,32 +20,32 @@ import type { NodeStatus } from '../control/control.ts'
 
 /** The node calls each hook on all features, in the order of their list. */
 export interface FeaturePart {
-  /** Answers the questions of all nodes; see `Question`. They can arrive before `start`. */
+  /** Handlers for queries from other nodes; see `Question`. Queries can arrive before `start`. */
   readonly answers?: QueryHandlers
   /** Returns routes of Kong 3's Admin API. Each reload calls it again; a data plane never does. */
   routes?(admin: RouteContext): readonly AdminOperation[]
   /** Like `routes`, for the Admin API of Kong 0.8. */
   kong08Routes?(admin: Kong08RouteContext): readonly AdminOperation[]
-  /** Returns the present problems, for `troop status`, the Admin UI and the metric `troop_problems`. */
+  /** Returns the current problems, for `troop status`, the Admin UI and the metric `troop_problems`. */
   problems?(): readonly RowProblem[]
-  /** Returns members of `troop status`, also while the node starts. It must not wait for other nodes. */
+  /** Returns fields of `troop status`, also while the node starts. It must not wait for other nodes. */
   status?(): Promise<Partial<NodeStatus>>
-  /** Returns the members of `troop status` that come from asking the other nodes. */
+  /** Returns the fields of `troop status` that come from querying the other nodes. */
   compare?(): Promise<Partial<NodeStatus>>
-  /** Returns members of `configuration` in `GET /` whose present values can differ from the settings. */
+  /** Returns fields of `configuration` in `GET /` whose current values can differ from the settings. */
   information?(): JsonObject
   /** Runs after the migrations, before the node registers. It runs again if Postgres fails meanwhile. */
   prepare?(database: Database): Promise<void>
   /**
    * Runs when the node has joined, before the proxy opens its ports. The feature registers its stop with
-   * `life.resources`.
+   * `lifecycle.resources`.
    */
   start?(): unknown
-  /** Runs when the proxy takes requests, before the Admin APIs open. */
+  /** Runs when the proxy accepts requests, before the Admin APIs open. */
   onProxyOpen?(): void
   /** Runs before the workers get the plugins of a reload. A rejection stops that reload. */
   prepareReload?(plugins: readonly Plugin[]): Promise<void>
-  /** Takes back the work of `prepareReload`, if a feature or a worker has refused the reload. */
+  /** Undoes `prepareReload`, if a feature or a worker has rejected the reload. */
   onReloadFailed?(): unknown
   /** Runs when a reload has replaced the members of `setup`. */
   reload?(): unknown
@@ -54,7 +54,7 @@ export interface FeaturePart {
   onVaultFilesChanged?(): void
 }
 
-/** The steps of a start call these features by name, so a list that lacks one does not compile. */
+/** The startup steps call these features by name, so a list that lacks one does not compile. */
 export interface NamedParts {
   readonly abilities: { readonly abilities: NodeAbilities }
   readonly activity: { readonly view: ActivityView; load(): NodeLoad | undefined }
@@ -62,13 +62,16 @@ export interface NamedParts {
     readonly invalidator: { receiveFromDataPlane(batch: Invalidations): Promise<void> }
   }
   readonly configFiles: { readonly runApart: RunInChildProcess }
-  readonly explain: { explain(question: RequestToExplain): Promise<RequestExplanation> }
+  readonly explain: { explain(request: RequestToExplain): Promise<RequestExplanation> }
   readonly metrics: { text(): Promise<string> }
   readonly plugins: { routesOf(plugins: readonly Plugin[]): readonly PluginRoute[] }
   readonly problems: {
     all(): readonly RowProblem[]
     compareNodes(): Promise<Partial<NodeStatus>>
-    /** See features/problems/expected-configuration.ts. */
+    /**
+     * `lack` is the reason why the node does not have the configuration that it expects yet. See
+     * features/problems/expected-configuration.ts.
+     */
     readonly expected: { readonly lack: string | undefined; requireWritable(): Promise<void> }
   }
   readonly shadow: Required<Pick<RouteContext, 'sendShadowed'>>

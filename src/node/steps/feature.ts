@@ -1,13 +1,14 @@
-// A feature is one value, like a plugin. src/features/features.ts lists them, and src/node imports none.
+// Defines a feature: a self-contained part of a node, such as metrics or shadow runs, that is declared as one
+// value, like a plugin. src/features/features.ts lists them, and src/node imports none.
 
-import type { WaitingRoom } from '../listeners/waiting-room.ts'
+import type { StartupWait } from '../listeners/startup-wait.ts'
 import type { FeaturePart, NamedParts } from './feature-part.ts'
 import type { WithWorkers } from './workers.ts'
 
 export interface Feature<Part = unknown> {
   /** Runs once on each node, before it joins the cluster. It must open nothing: `start` does. */
   create(node: FeatureNode): Part & FeaturePart
-  /** The metrics stand beside `create`, since the manual lists them without a node. */
+  /** The metrics are declared outside `create`, since the manual lists them without a node. */
   readonly metrics: readonly FeatureMetric<Part>[]
 }
 
@@ -27,7 +28,7 @@ export type FeatureList = NamedFeatures & Readonly<Record<string, Feature>>
 
 /** The node as its features see it. */
 export interface FeatureNode extends WithWorkers {
-  readonly waitingRoom: WaitingRoom
+  readonly startupWait: StartupWait
   readonly features: NodeFeatures
 }
 

@@ -1,4 +1,4 @@
-// The first step of a start: the working directory, the pid file, the log and the signals. It also checks
+// The first startup step: the working directory, the pid file, the log and the signals. It also checks
 // that the ports are free.
 
 import { systemClock } from '../../base/clock.ts'
@@ -9,7 +9,7 @@ import type { MemoryBudget } from '../../base/threads/memory-budget.ts'
 import { MemoryLedger, memoryLedgerBuffer } from '../../base/threads/memory-ledger.ts'
 import { PluginCounters } from '../../plugins/api/plugin-counters.ts'
 import type { Config } from '../../settings/config.ts'
-import { makeToken } from '../control/token.ts'
+import { generateToken } from '../control/token.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { limitWatch, startMemoryBudget } from '../host/memory-watch.ts'
 import { NodeFiles } from '../host/node-files.ts'
@@ -18,9 +18,9 @@ import { requiredListeners, requireFreePorts } from '../host/ports.ts'
 import { handleSignals } from '../host/signals.ts'
 import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { prepareWorkingDir, type WorkingDir, workingDirAt } from '../host/working-dir.ts'
-import { isInMemory } from '../workers/body-room.ts'
+import { isInMemory } from '../workers/body-capacity.ts'
 import type { LaterParts } from './later-parts.ts'
-import type { NodeLife } from './node-life.ts'
+import type { NodeLifecycle } from './node-lifecycle.ts'
 
 export interface NodeOptions {
   readonly config: Config
@@ -37,9 +37,10 @@ export interface NodeOptions {
 export interface Host {
   readonly options: NodeOptions
   readonly version: string
-  readonly life: NodeLife
-  readonly later: LaterParts
-  /** As the main thread sees it. */
+  readonly lifecycle: NodeLifecycle
+  /** Parts that later startup steps create. */
+  readonly laterParts: LaterParts
+  /** The memory budget, as measured by the main thread. */
   readonly memory: MemoryBudget
   readonly dir: WorkingDir
   readonly nodeFiles: NodeFiles
@@ -48,7 +49,7 @@ export interface Host {
   readonly logs: NodeLogs
   readonly services: SystemServices
   readonly listeners: Listeners
-  /** Of the plugins' code in the main thread. */
+  /** Counters for plugin code that runs in the main thread. */
   readonly pluginCounters: PluginCounters
 }
 
@@ -59,7 +60,7 @@ interface Listeners {
   readonly add: (setting: string, address: Address) => void
 }
 
-export async function openHost(options: NodeOptions, life: NodeLife): Promise<Host> {
+export async function openHost(options: NodeOptions, lifecycle: NodeLifecycle): Promise<Host> {
   const { config, report, foreground } = options
   const dir = workingDirAt(config.working_dir)
   if (await prepareWorkingDir(dir.path, systemRandom)) report(`Creating working directory at ${dir.path}`)
@@ -67,18 +68,18 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
   const nodeFiles = await NodeFiles.acquire(dir, systemRandom)
   // A command may send a signal for as long as it finds the pid file, so the handlers are removed last.
   let removeHandlers = () => {}
-  life.resources.defer('signals', () => removeHandlers())
-  life.resources.defer('pid file', () => nodeFiles.release())
+  lifecycle.resources.defer('signals', () => removeHandlers())
+  lifecycle.resources.defer('pid file', () => nodeFiles.release())
   await nodeFiles.takeOver()
   const logs = new NodeLogs(config, foreground ? '/dev/stdout' : dir.logFile)
-  life.logger = logs.logger
-  await life.resources.use('logs', logs).start()
-  const later: LaterParts = {}
+  lifecycle.logger = logs.logger
+  await lifecycle.resources.use('logs', logs).start()
+  const laterParts: LaterParts = {}
   const memory = startMemoryBudget(
     {
       clock: systemClock,
       ledger: new MemoryLedger(memoryLedgerBuffer(config.workers)),
-      counters: () => later.workers?.workerCounters ?? [],
+      counters: () => laterParts.workers?.workerCounters ?? [],
       hasFilesInMemory: isInMemory(dir.path),
     },
     limitWatch({ clock: systemClock, logger: logs.logger.scope('node') }),
@@ -87,18 +88,18 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
   const host: Host = {
     options,
     version: packageVersion(),
-    life,
-    later,
+    lifecycle,
+    laterParts,
     memory,
     dir,
     nodeFiles,
-    controlToken: makeToken(systemRandom),
+    controlToken: generateToken(systemRandom),
     logs,
     services: { clock: systemClock, random: systemRandom, logger: logs.logger },
     listeners: createListeners(report),
     pluginCounters: new PluginCounters(),
   }
-  removeHandlers = obeySignals(host)
+  removeHandlers = installSignalHandlers(host)
   await requireFreePorts(requiredListeners(config))
   return host
 }
@@ -115,22 +116,22 @@ function createListeners(report: NodeOptions['report']): Listeners {
 }
 
 /** Returns a function that removes the handlers. */
-function obeySignals({ options, life, later, logs, pluginCounters }: Host): () => void {
+function installSignalHandlers({ options, lifecycle, laterParts, logs, pluginCounters }: Host): () => void {
   const logger = logs.logger.scope('node')
   return handleSignals({
-    terminate: () => life.stop((later.reloader ?? options).config.stop_on_sigterm),
-    stop: () => life.stop('stop'),
-    quit: () => life.stop('quit'),
+    terminate: () => lifecycle.stop((laterParts.reloader ?? options).config.stop_on_sigterm),
+    stop: () => lifecycle.stop('stop'),
+    quit: () => lifecycle.stop('quit'),
     reload: () => {
-      if (life.state === 'serving')
-        later.reloader?.reload().catch((error) => logger.error('reload refused', { error }))
+      if (lifecycle.state === 'serving')
+        laterParts.reloader?.reload().catch((error) => logger.error('reload refused', { error }))
     },
     reopenLog: () => logs.reopen(),
     failed: unhandledErrorListener({
       clock: systemClock,
       logger,
       counters: pluginCounters,
-      fail: (error) => life.fail(error),
+      fail: (error) => lifecycle.fail(error),
     }),
   })
 }

@@ -1,4 +1,4 @@
-// The datastore as the steps of a start see it: Postgres, or the control plane of a data plane.
+// The datastore as the startup steps see it: Postgres, or the control plane of a data plane.
 
 import assert from 'node:assert/strict'
 import type { PeerHost, PeerNetwork } from '../../cluster/peers.ts'
@@ -25,36 +25,41 @@ export interface WithPlugins extends WithStatus {
   readonly linkCertificates: LinkCertificates | undefined
 }
 
-/** All that a node asks of its datastore. */
+/** Everything that a node needs from its datastore. */
 export interface NodeDatastore extends AgentDatastore {
   /** The description has no secrets. It changes with the Postgres user. */
   readonly description: string
-  /** Undefined on a data plane, which leaves migrations, upkeep, jobs and the Admin API to other nodes. */
+  /**
+   * Undefined on a data plane, which leaves migrations, maintenance, jobs and the Admin API to other nodes.
+   */
   readonly database: Database | undefined
   /** Undefined unless this node is a control plane. */
   readonly links?: DataPlaneLinks | undefined
   /** Undefined unless this node is a data plane. */
-  readonly uplink?: Pick<Uplink, 'carrier' | 'failure' | 'onOtherCarrier'>
+  readonly uplink?: Pick<Uplink, 'carrier' | 'failure' | 'onControlPlaneChanged'>
   readonly notes: Notes
   readonly suspects: SuspectRows
   readonly countAll: CountAll
-  /** Returns the node's way to the others. */
+  /** Connects the node to the other nodes: through the mesh, or through its control plane. */
   readonly attach: (host: PeerHost) => PeerNetwork
   /** Returns the writer for the rows of plugins. */
   readonly writerOf: (agent: Agent) => RowWriter
-  /** Default: the mesh decides. */
+  /**
+   * Returns the component that grants permits (slots of cluster-wide concurrency limits). Default: the mesh
+   * decides.
+   */
   readonly decidePermits?: (agent: Agent, onOutcome: OnOutcome) => PermitDecider
-  /** Returns the verdicts by hand about targets. Default: the node asks the others itself. */
-  readonly readMarks?: () => Promise<unknown>
+  /** Returns the manual health overrides of targets. Default: the node queries the other nodes itself. */
+  readonly readHealthOverrides?: () => Promise<unknown>
   /** Undefined unless this node is a data plane. */
   readonly sendInvalidations?: (batch: Invalidations) => Promise<void>
   /**
-   * Changes nothing.
+   * Checks the schema, and changes nothing.
    * @throws unless the node could serve with these plugins
    */
   readonly requireSchema: (plugins: readonly Plugin[]) => Promise<void>
   /** Applies rotated logins and keys. */
-  readonly takeSecrets: (config: Config) => void
+  readonly applySecrets: (config: Config) => void
 }
 
 /** Returns Postgres to code that never runs on a data plane, such as the Admin routes. */

@@ -37,7 +37,7 @@ interface SetupContext {
 }
 
 /**
- * Reads the files that the settings name.
+ * Reads the files that the settings refer to.
  * @throws {CertificateUnusable}
  */
 export async function readListenerSetup(config: Config, context: SetupContext): Promise<ListenerSetup> {
@@ -70,8 +70,8 @@ async function readErrorTemplates(
   config: Config,
   { logger }: SystemServices,
 ): Promise<ProxySetup['errorTemplates']> {
-  const { texts, faults } = await readTemplateFiles(config)
-  for (const { property: setting, reason } of faults)
+  const { texts, faults: errors } = await readTemplateFiles(config)
+  for (const { property: setting, reason } of errors)
     logger.scope('node').warn('an error template is not used', { setting, reason })
   const defaultType = config.error_default_type
   return Object.keys(texts).length > 0 || defaultType !== 'text/plain' ? { texts, defaultType } : undefined
@@ -97,7 +97,7 @@ export function assumesNoLag(config: Config): boolean {
 }
 
 /**
- * Shares of `memory_cache_size` for the node's own cache. The workers divide the rest. With a local copy,
+ * Shares of `memory_cache_size` for the main thread's cache. The workers divide the rest. With a local copy,
  * most of their misses bypass that cache.
  */
 const agentCacheShares = { withCopy: 0.1, withoutCopy: 0.5 }

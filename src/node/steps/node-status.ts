@@ -5,37 +5,40 @@ import type { NodeStatus } from '../control/control.ts'
 import { flagVariables } from '../host/flag-variables.ts'
 import type { FeatureNode } from './feature.ts'
 
-/** The status waits this long for Postgres. Of a slower trial login, it has the result of the last one. */
+/**
+ * The status waits this long for Postgres. If a test login takes longer, the status shows the result of the
+ * previous one.
+ */
 const postgresLimitMs = 1000
 
-/** Asks no other node. The list of problems is not cut to `problemsMax`. */
+/** Queries no other node. The list of problems is not truncated to `problemsMax`. */
 export async function readStatus(node: FeatureNode, triesLogin = false): Promise<NodeStatus> {
-  const [, ...ofFeatures] = await Promise.all([
+  const [, ...featureStatuses] = await Promise.all([
     triesLogin && checkLogin(node),
     ...node.features.parts.map((part) => part.status?.()),
   ])
-  return Object.assign(statusOf(node), ...ofFeatures)
+  return Object.assign(statusOf(node), ...featureStatuses)
 }
 
-/** Returns the members of the status that come from asking the other nodes. */
+/** Returns the status fields that come from querying the other nodes. */
 export async function compareNodes(node: FeatureNode): Promise<Partial<NodeStatus>> {
-  if (node.life.state !== 'serving') return {}
-  const [sameAddress, ...ofFeatures] = await Promise.all([
+  if (node.lifecycle.state !== 'serving') return {}
+  const [sameAddress, ...featureStatuses] = await Promise.all([
     findSameAddress(node),
     ...node.features.parts.map((part) => part.compare?.()),
   ])
-  return Object.assign({}, ...ofFeatures, sameAddress.length > 0 && { sameAddress })
+  return Object.assign({}, ...featureStatuses, sameAddress.length > 0 && { sameAddress })
 }
 
 function statusOf(node: FeatureNode): NodeStatus {
-  const { life, later, agent } = node
+  const { lifecycle, laterParts, agent } = node
   const sponsored = agent.cluster.sponsorships.unregistered.map(({ name }) => name)
-  const waitsFor = later.waitingRoom?.reason
+  const waitsFor = laterParts.startupWait?.reason
   return {
     pid: process.pid,
     version: node.version,
-    uptimeMs: Math.round(node.services.clock.monotonic() - life.startedAtMs),
-    ready: life.state === 'serving',
+    uptimeMs: Math.round(node.services.clock.monotonic() - lifecycle.startedAtMs),
+    ready: lifecycle.state === 'serving',
     foreground: node.options.foreground,
     workers: node.workers.state,
     listeners: node.listeners.bound,
@@ -64,13 +67,13 @@ async function findSameAddress({ agent, services }: FeatureNode): Promise<string
   return withTimeout(services.clock, postgresLimitMs, names, () => new Error()).catch(() => [])
 }
 
-/** Tries a Postgres login, since an idle node would take minutes to notice a changed password. */
+/** Tries a Postgres login, since an idle node would take minutes to detect a changed password. */
 export async function checkLogin({
-  life,
+  lifecycle,
   agent,
   datastore: { database },
   services,
 }: FeatureNode): Promise<void> {
-  if (!database || life.state !== 'serving' || agent.isUnreachable()) return
+  if (!database || lifecycle.state !== 'serving' || agent.isUnreachable()) return
   await waitAtMost(services.clock, postgresLimitMs, database.logins.check())
 }

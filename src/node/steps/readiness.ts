@@ -1,4 +1,4 @@
-// The state of a running node, as the status listener and the Admin APIs tell it to probes.
+// The state of a running node, as the status listener and the Admin APIs report it to probes.
 import { hash } from 'node:crypto'
 import type { StatusSources } from '../../admin/kong3/status-api.ts'
 import type { Health } from '../../admin/server/routes/information.ts'
@@ -13,7 +13,7 @@ import { agentHealth } from '../agent/agent-state.ts'
 import { configHashOf } from '../host/node-id.ts'
 import type { FeatureNode } from './feature.ts'
 
-/** A reload calls for the sources again. */
+/** Called again after each reload. */
 export function statusSourcesOf(node: FeatureNode): StatusSources & { readonly pair: KeyPair | undefined } {
   const { agent, workers, features } = node
   const { config, adminPair } = node.setup
@@ -32,7 +32,10 @@ export function statusSourcesOf(node: FeatureNode): StatusSources & { readonly p
   }
 }
 
-/** At 32 zeros, Kong's Ingress Controller sends its configuration again although that has not changed. */
+/**
+ * Returns 32 zeros while the expected configuration is missing. Kong's Ingress Controller then sends its
+ * configuration again, even if that has not changed.
+ */
 function configurationHash({ features, agent, setup }: FeatureNode): string {
   if (features.named('problems').expected.lack) return configHashOf(null)
   const { digest } = agent.events.applied()
@@ -41,9 +44,9 @@ function configurationHash({ features, agent, setup }: FeatureNode): string {
 
 /** Returns a reason if the node should get no traffic. */
 function readinessOf(node: FeatureNode): { ready: boolean; reason?: string } {
-  const { life, workers, agent } = node
+  const { lifecycle, workers, agent } = node
   const { expected } = node.features.named('problems')
-  if (life.state !== 'serving') return { ready: false, reason: 'the node starts or stops' }
+  if (lifecycle.state !== 'serving') return { ready: false, reason: 'the node starts or stops' }
   if (workers.running === 0) return { ready: false, reason: 'no worker runs' }
   if (agent.cluster.registration.excluded)
     return { ready: false, reason: agent.cluster.registration.excluded.reason }
@@ -53,12 +56,15 @@ function readinessOf(node: FeatureNode): { ready: boolean; reason?: string } {
   return { ready: true }
 }
 
-/** True while the node refuses traffic, by `cluster.on_stale` or because it cannot register. */
+/** True while the node rejects traffic, because of `cluster.on_stale` or because it cannot register. */
 export function isStale({ agent, services }: FeatureNode): boolean {
   return new Deadline(agent.cluster.deadline, services.clock).hasPassed()
 }
 
-/** `/ready` needs no token, so it has neither names of routes nor their patterns. */
+/**
+ * `/ready` needs no token, so it reveals neither route names nor patterns. A closed row is one that this node
+ * cannot run, so its requests are rejected.
+ */
 export function readinessDetails(
   problems: readonly RowProblem[],
 ): Pick<Health, 'closed_rows' | 'missing_plugins'> {

@@ -48,21 +48,21 @@ export class Reloader implements Reloading {
   async #reloadNow(): Promise<Reloaded> {
     const { options, setup, services } = this.#node
     const before = setup.config
-    const { config: written } = await loadConfig({
+    const { config: fromFile } = await loadConfig({
       path: options.configPath,
       env: options.env ?? process.env,
     })
-    const next = await this.#read(reloadedConfig(setup.config, written))
-    logServerWarnings(services.logger.scope('node'), next.plugins, written)
+    const next = await this.#read(reloadedConfig(setup.config, fromFile))
+    logServerWarnings(services.logger.scope('node'), next.plugins, fromFile)
     if (!isDeepStrictEqual(next.plugins, setup.plugins)) await this.#prepareFor(next.plugins)
     await this.#reloadWorkers(next)
     // A secret that was removed from its file during the reload must not come back.
     if (setup.config !== before) next.config = (await rotatedConfig(next.config)).config
-    const changed = { ...changedSettings(before, written), plugins: changedPlugins(setup, next) }
+    const changed = { ...changedSettings(before, fromFile), plugins: changedPlugins(setup, next) }
     changed.applied.push(...changedFiles(setup, next).filter((name) => !changed.applied.includes(name)))
     logSharedNames(services.logger.scope('node'), next.plugins, setup.plugins)
     Object.assign(setup, next)
-    this.#tellParts()
+    this.#applyToParts()
     await Promise.all(this.#node.features.parts.map((part) => part.reload?.()))
     await this.#node.linkCertificates?.refresh()
     services.logger.scope('node').info('reloaded', changed)
@@ -80,14 +80,14 @@ export class Reloader implements Reloading {
   }
 
   /**
-   * Migrates tables of new plugins, and checks that their Admin routes are free and that no plugin in use
-   * goes.
+   * Migrates tables of new plugins, and checks that their Admin routes are free and that no plugin in use is
+   * removed.
    */
   async #prepareFor(plugins: readonly Plugin[]): Promise<void> {
-    const { agent, later, datastore, services, setup } = this.#node
+    const { agent, laterParts: newValues, datastore, services, setup } = this.#node
     const differing = agent.catalog.findChangedLookups(entitiesOf(plugins))
     if (differing !== undefined) throw new LookupsChanged(differing)
-    later.admins?.check(plugins)
+    newValues.admins?.check(plugins)
     if (datastore.database) await migrateDatastore(datastore.database, plugins, services, () => undefined)
     else await datastore.requireSchema(plugins)
     const missing = await findMissingPlugins(plugins, agent.store)
@@ -108,32 +108,32 @@ export class Reloader implements Reloading {
     }
   }
 
-  #tellParts(): void {
+  #applyToParts(): void {
     const node = this.#node
     const { config } = node.setup
-    node.datastore.takeSecrets(config)
+    node.datastore.applySecrets(config)
     node.agent.cluster.onKeysChanged()
     node.resolver.expireAll()
     node.agent.pruner.setRetention(retentionOf(config))
     node.workers.setStallLimit(config.worker_timeout)
-    node.later.admins?.reload()
+    node.laterParts.admins?.reload()
     node.statusListener.serve(statusSourcesOf(node))
   }
 }
 
 /** Returns the custom plugins with changed code. */
 function changedPlugins(before: NodeSetup, after: NodeSetup): string[] {
-  const [earlier, later] = [before.proxy.pluginVersions, after.proxy.pluginVersions]
-  return Object.keys(later).filter((name) => name in earlier && earlier[name] !== later[name])
+  const [oldValues, newValues] = [before.proxy.pluginVersions, after.proxy.pluginVersions]
+  return Object.keys(newValues).filter((name) => name in oldValues && oldValues[name] !== newValues[name])
 }
 
 /** Returns the settings whose files have changed, even if their paths have not. */
 function changedFiles(before: NodeSetup, after: NodeSetup): SettingName[] {
-  const [earlier, later] = [filesOf(before), filesOf(after)]
-  return (Object.keys(later) as SettingName[]).filter((name) => earlier[name] !== later[name])
+  const [oldValues, newValues] = [filesOf(before), filesOf(after)]
+  return (Object.keys(newValues) as SettingName[]).filter((name) => oldValues[name] !== newValues[name])
 }
 
-/** Returns the contents of the files that settings name. */
+/** Returns the contents of the files that the settings refer to. */
 function filesOf({ proxy, adminPair }: NodeSetup): Partial<Record<SettingName, string | undefined>> {
   return {
     ssl_cert_path: proxy.pair.certificate,

@@ -1,4 +1,5 @@
-// The datastore of a data plane. Each of its parts sends calls to a control plane.
+// The datastore of a data plane, backed by its uplink (the connection to a control plane). Each of its parts
+// sends calls to a control plane.
 import assert from 'node:assert/strict'
 import { Keyring } from '../../base/keyring.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -26,16 +27,17 @@ import { createUplink } from '../host/uplink-options.ts'
 import { readName } from '../host/working-dir.ts'
 import type { NodeDatastore, WithPlugins } from './node-datastore.ts'
 
+/** Minimum time between attempts to find a control plane that has the required migrations. */
 const searchGapMs = 5000
 
 export function openUplink(node: WithPlugins): NodeDatastore {
-  const { options, setup, services, life, linkCertificates } = node
+  const { options, setup, services, lifecycle, linkCertificates } = node
   const { config } = setup
   const { clock } = services
   assert(linkCertificates, 'a data plane has certificates')
   const { uplink, dialer } = createUplink(config, linkCertificates.trust, services)
-  life.resources.use('link', uplink).start()
-  life.resources
+  lifecycle.resources.use('link', uplink).start()
+  lifecycle.resources
     .use('certificates of the link', linkCertificates)
     .start({ enforce: (trust) => dialer.enforce(trust), relink: () => uplink.relink() })
   if (config['cluster.start_without_postgres'] === 'always')
@@ -47,7 +49,7 @@ export function openUplink(node: WithPlugins): NodeDatastore {
   const calls = new RemoteCalls(uplink, keyring)
   // During an upgrade, another control plane may have the migrations that this one lacks.
   const search = new Throttle(clock, searchGapMs, () => uplink.relink())
-  life.resources.defer('search for a control plane', () => search.cancel())
+  lifecycle.resources.defer('search for a control plane', () => search.cancel())
   return {
     description: describeControlPlanes(config),
     database: undefined,
@@ -64,18 +66,18 @@ export function openUplink(node: WithPlugins): NodeDatastore {
     suspects: remoteSuspects(calls),
     countAll: remoteCounters(calls),
     attach: (host) => new LinkPeers({ uplink, calls, clock }, host),
-    writerOf: (agent) => remoteWriter(calls, (position) => reach(node, agent, position)),
+    writerOf: (agent) => remoteWriter(calls, (position) => waitUntilApplied(node, agent, position)),
     decidePermits: (agent, onOutcome) => new UplinkPermits(uplink, agent.cluster, clock, onOutcome),
     sendInvalidations: (batch) => calls.call('invalidate', [batch]),
-    readMarks: () => calls.call('marks', []),
+    readHealthOverrides: () => calls.call('marks', []),
     requireSchema: (plugins) =>
       requireRemoteSchema(calls, neededMigrations(migrationModules(plugins)), () => search.call()),
-    takeSecrets: ({ keyring_keys }) => keyring.replace(keyring_keys),
+    applySecrets: ({ keyring_keys }) => keyring.replace(keyring_keys),
   }
 }
 
-/** The write is committed, so a failure is only logged. */
-function reach({ services }: WithPlugins, agent: Agent, position: Position): Promise<void> {
+/** Waits until this node has applied a write. The write is already committed, so a failure is only logged. */
+function waitUntilApplied({ services }: WithPlugins, agent: Agent, position: Position): Promise<void> {
   return agent.waitForPosition(position, applyLimitMs).catch((error) => {
     services.logger.scope('node').warn('a committed write is not applied here yet', { position, error })
   })

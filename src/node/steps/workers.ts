@@ -15,7 +15,7 @@ export interface WithWorkers extends WithAgent {
   /** Writes the rows of plugins. */
   readonly writer: RowWriter
   readonly counters: CounterQueue
-  /** As text. Workers start before this node has a name, and read it here. */
+  /** The id as ASCII text in shared memory. Workers start before this node has a name, and read it here. */
   readonly nodeId: SharedArrayBuffer
   /** Like `nodeId`. */
   readonly clusterId: SharedArrayBuffer
@@ -64,9 +64,10 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     },
     services,
   })
-  node.life.resources.use('workers', workers).launch()
-  node.later.workers = workers
-  // Cached responses also give way to a job.
+  node.lifecycle.resources.use('workers', workers).launch()
+  node.laterParts.workers = workers
+  // Under memory pressure, the response cache is released too, even if a child process (a job) causes the
+  // pressure.
   memory.onPressure(
     () => memory.use.usedBytes > memory.thresholds.high && workers.responseCache.releaseMemory(),
   )

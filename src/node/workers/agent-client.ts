@@ -1,5 +1,5 @@
-// The agent as a worker calls it: it counts requests for all nodes, writes rows for plugins, and writes the
-// logs.
+// A worker's client for the agent (the main thread), which counts requests cluster-wide, writes rows for
+// plugins, and writes the logs.
 
 import { systemClock, waitAtMost } from '../../base/clock.ts'
 import type { LogTarget, WriteLines } from '../../base/logs/line-buffer.ts'
@@ -13,19 +13,22 @@ import { byEntity } from './row-writer.ts'
 import type { WorkerLogLine } from './worker-protocol.ts'
 
 /** The reason why a plugin is not ready in a worker. */
-export interface PluginFault {
+export interface PluginFailure {
   readonly plugin: string
   readonly reason: string
+  /** True if the plugin's requests are rejected meanwhile. */
   readonly closes: boolean
+  /** True if the cause is the server that stores the plugin's counters. */
   readonly isOfStore?: boolean
 }
 
 export interface AgentMethods extends RowWriter {
-  /** Replaces the fault with this key. */
-  reportFault(key: string, fault: PluginFault | undefined): void
-  /** @param id  names the batch in `onCountLate` */
+  /** Sets or clears the plugin failure with this key. */
+  reportFault(key: string, failure: PluginFailure | undefined): void
+  /** @param id  identifies the batch in `onCountLate` */
   count(requests: readonly CountRequest[], id: number): Promise<readonly CountOutcome[]>
   readonly writeLines: WriteLines
+  /** Requests or releases permits (slots of cluster-wide concurrency limits). */
   orderPermits(orders: readonly PermitOrder[]): void
   /** See `NodeHost.invalidate`. */
   invalidate(hash: number): Promise<void>
@@ -34,7 +37,7 @@ export interface AgentMethods extends RowWriter {
 
 export interface AgentClient {
   readonly postLines: WriteLines
-  /** Like `postLines`, and resolves once the agent has taken these lines and all earlier ones. */
+  /** Like `postLines`, and resolves once the agent has received these lines and all earlier ones. */
   readonly sendLines: (target: LogTarget, bytes: Uint8Array) => Promise<void>
   readonly count: CountBatch
   /** Passes on the agent's notice that a batch is late. */
@@ -47,7 +50,7 @@ export interface AgentClient {
   log(line: WorkerLogLine): void
 }
 
-/** The agent has a limit of its own, but its thread can be busy. */
+/** The agent has its own timeout, but its thread can be busy. */
 const invalidationLimitMs = 1000
 
 /** @param methods  called by the agent */
@@ -70,10 +73,11 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
     orderPermits: (orders) => agent.notify('orderPermits', orders),
     async invalidate(hash) {
       const done = agent.call('invalidate', hash).catch(() => undefined)
-      // As in invalidation-stream.ts, a pause of the process uses up only the first half.
+      // Waits in two halves, as in invalidation-stream.ts, so that a pause of the process uses up only the
+      // first half.
       for (let half = 0; half < 2; half++) await waitAtMost(systemClock, invalidationLimitMs / 2, done)
     },
-    reportFault: (key, fault) => agent.notify('reportFault', key, fault),
+    reportFault: (key, failure) => agent.notify('reportFault', key, failure),
     postLines: (target, bytes) => agent.notify('writeLines', target, bytes),
     sendLines: (target, bytes) => agent.call('writeLines', target, bytes),
     log: (line) => agent.notify('log', line),

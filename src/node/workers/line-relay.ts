@@ -1,4 +1,4 @@
-// Sends a worker's lines to the agent, which writes them.
+// Sends a worker's log lines to the agent (the main thread), which writes them.
 import type { WriteLines } from '../../base/logs/line-buffer.ts'
 import { countLines } from '../../base/logs/line-sink.ts'
 import type { PluginHost } from '../../plugins/api/host.ts'
@@ -7,7 +7,7 @@ import { waitingBytesMax } from '../../plugins/kit/logging/log-writer.ts'
 import { droppedMessage } from '../../plugins/kit/logging/record-queue.ts'
 import type { AgentClient } from './agent-client.ts'
 
-/** The agent confirms lines only after so many bytes, since each reply wakes the worker. */
+/** The agent confirms lines only after this many bytes, since each reply wakes the worker. */
 const confirmEveryBytes = 1024 * 1024
 
 /**
@@ -19,7 +19,7 @@ export function lineRelay(
 ): WriteLines {
   const dropped = new FailureLog(services, droppedMessage, (dropped) => ({ dropped }))
   let sentBytes = 0
-  let askedBytes = 0
+  let confirmRequestedAtBytes = 0
   let confirmedBytes = 0
   return (target, bytes) => {
     if (sentBytes - confirmedBytes + bytes.length > waitingBytesMax) {
@@ -27,15 +27,15 @@ export function lineRelay(
       return
     }
     sentBytes += bytes.length
-    if (sentBytes - askedBytes < confirmEveryBytes) {
+    if (sentBytes - confirmRequestedAtBytes < confirmEveryBytes) {
       agent.postLines(target, bytes)
       return
     }
-    const asked = sentBytes
+    const offset = sentBytes
     const confirm = () => {
-      confirmedBytes = asked
+      confirmedBytes = offset
     }
-    askedBytes = asked
+    confirmRequestedAtBytes = offset
     agent.sendLines(target, bytes).then(confirm, confirm)
   }
 }

@@ -2,19 +2,19 @@
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Histogram } from '../../base/histogram.ts'
 
-/** In ms. Timers are accurate to about 1 ms, and a delay of seconds is a fault. */
+/** In ms. Timers are accurate to about 1 ms, and a delay of seconds indicates a failure. */
 export const loopDelayBoundsMs = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000]
 
 /**
  * A sample wakes an idle thread, which costs about 0.15 ms. Ten per second would be a fifth of an idle node's
  * CPU time.
  */
-const usualIntervalMs = 500
+const defaultIntervalMs = 500
 
 export class LoopDelay {
   readonly #clock: Clock
   readonly #histogram: Histogram
-  #intervalMs = usualIntervalMs
+  #intervalMs = defaultIntervalMs
   #timer: Timer | undefined
 
   /** @param histogram  with `loopDelayBoundsMs`, written by this thread only */
@@ -33,8 +33,8 @@ export class LoopDelay {
   }
 
   /**
-   * Takes ten samples or more within the watchdog's limit. They are an idle worker's only beats, and a long
-   * gap between them would count as a stall.
+   * Takes ten samples or more within the watchdog's limit. They are an idle worker's only heartbeats, and a
+   * long gap between them would count as a stall.
    * @param limitMs  0 for no limit
    */
   fitStallLimit(limitMs: number): void {

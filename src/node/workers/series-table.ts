@@ -1,34 +1,34 @@
-// Series that workers count and the agent adds up. Each scrape takes what the workers have counted since the
-// one before, so a worker that dies loses no more than that.
+// Metric series that workers count and the agent (the main thread) adds up. Each scrape takes what the
+// workers have counted since the previous scrape, so a worker that dies loses no more than that.
 import type { Clock } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
 import type { SeriesMetric, SeriesWriter } from '../../plugins/api/host.ts'
 
-/** Some 20 MB in the agent, if most are histograms. Prometheus would take minutes for many more. */
+/** About 20 MB in the agent, if most are histograms. Prometheus would take minutes for many more. */
 const seriesMax = 10_000
 
 /**
- * Series that have not grown for so long make room for others. Prometheus sees a restart of the counter if
- * they come back.
+ * Series that have not grown for this long are evicted when the table is full. Prometheus sees a restart of
+ * the counter if they come back.
  */
 const idleMs = 3_600_000
 
 /** The increment of one series. */
-export interface SeriesGrowth {
+export interface SeriesIncrement {
   readonly metric: SeriesMetric
   readonly labels: readonly string[]
   /** The sum of a counter, or the numbers of a histogram (base/histogram.ts). */
   readonly numbers: Float64Array
 }
 
-interface CountedSeries extends SeriesGrowth {
-  /** By the monotonic clock: the last merge, or the beginning. */
+interface CountedSeries extends SeriesIncrement {
+  /** Monotonic time of the last merge, or of the creation. */
   grownAt: number
 }
 
 /**
- * A metric whose declaration changes at a reload is another one, since its old numbers may not fit its
- * buckets.
+ * A metric whose declaration changes at a reload counts as a different metric, since its old numbers may not
+ * fit its buckets.
  */
 interface KnownMetric {
   /** Its series, by their labels. */
@@ -52,16 +52,16 @@ export class SeriesTable implements SeriesWriter {
   readonly #metricsByText = new Map<string, KnownMetric>()
   readonly #metricsByObject = new WeakMap<SeriesMetric, KnownMetric>()
   #sweptAt = Number.NEGATIVE_INFINITY
-  #summed = 0
+  #overflowCount = 0
 
   constructor(clock: Clock, max = seriesMax) {
     this.#clock = clock
     this.#max = max
   }
 
-  /** How often something was counted for `other` for want of room. */
-  get summed(): number {
-    return this.#summed
+  /** How often a value was counted under the label `other` because the table was full. */
+  get overflowCount(): number {
+    return this.#overflowCount
   }
 
   add(metric: SeriesMetric, labels: readonly string[], value: number): void {
@@ -72,14 +72,14 @@ export class SeriesTable implements SeriesWriter {
   }
 
   /** Returns all series and resets them. */
-  take(): readonly SeriesGrowth[] {
+  take(): readonly SeriesIncrement[] {
     const taken = this.#series
     this.#keepOnly([])
     return taken
   }
 
-  merge(growths: readonly SeriesGrowth[]): void {
-    for (const { metric, labels, numbers: added } of growths) {
+  merge(increments: readonly SeriesIncrement[]): void {
+    for (const { metric, labels, numbers: added } of increments) {
       const known = this.#identify(metric)
       const series = this.#find(known, labels) ?? this.#insert(known, labels)
       series.grownAt = this.#clock.monotonic()
@@ -88,7 +88,7 @@ export class SeriesTable implements SeriesWriter {
     }
   }
 
-  read(declared: SeriesMetric): readonly SeriesGrowth[] {
+  read(declared: SeriesMetric): readonly SeriesIncrement[] {
     const known = this.#identify(declared)
     return this.#series.filter(({ metric }) => metric === known.metric)
   }
@@ -115,7 +115,7 @@ export class SeriesTable implements SeriesWriter {
     if (this.#series.length >= this.#max) this.#sweep(now)
     let kept = labels.map(String)
     if (this.#series.length >= this.#max) {
-      this.#summed++
+      this.#overflowCount++
       kept = kept.map((label, i) =>
         metric.keptLabels?.includes(metric.labels[i] as string) ? label : 'other',
       )

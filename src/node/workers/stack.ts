@@ -12,7 +12,7 @@ interface Profile {
   readonly samples: readonly number[]
 }
 
-/** Outer frames belong to the node itself. */
+/** Outer frames belong to Troop itself. */
 const framesMax = 8
 
 /** Function, file and line, innermost first, without Node's own frames. */
@@ -26,8 +26,8 @@ export function stackOf(profile: string): readonly string[] {
     if (url === '' || url.startsWith('node:')) continue
     // The line with most samples, since `lineNumber` is where the function starts.
     const busiest = [...(node.positionTicks ?? [])].sort((a, b) => b.ticks - a.ticks)[0]
-    const place = sourceLocations.of(fileOf(url), busiest?.line ?? lineNumber + 1)
-    frames.push(`${functionName || 'anonymous'} (${place})`)
+    const location = sourceLocations.of(fileOf(url), busiest?.line ?? lineNumber + 1)
+    frames.push(`${functionName || 'anonymous'} (${location})`)
   }
   return frames
 }

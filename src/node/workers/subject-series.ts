@@ -1,5 +1,5 @@
-// Selects the APIs, routes or services with their own metrics: the oldest, up to a limit. All others are
-// summed, and counts of removed ones move to that sum, so that it never falls.
+// Selects the subjects (APIs, routes or services) that get their own metrics: the oldest, up to a limit. All
+// others are summed, and the counts of removed subjects move to that sum, so that it never falls.
 
 import type { Row } from '../../base/json.ts'
 import { sumArrays } from '../../base/threads/shared-counters.ts'
@@ -33,8 +33,8 @@ export interface SubjectSeriesOptions {
 export const otherSubjects = 'other'
 
 /**
- * Runs before workers get a change, so that they count a subject from its first request. A renamed one gets a
- * new series, which starts at zero.
+ * Runs before workers get a change, so that they count a subject from its first request. A renamed subject
+ * gets a new series, which starts at zero.
  */
 export class SubjectSeries implements ChangeListener {
   readonly #options: SubjectSeriesOptions
@@ -63,8 +63,8 @@ export class SubjectSeries implements ChangeListener {
   #apply(changes: Changes): void {
     const patches = changes.patches.filter(({ entity }) => entity === this.#options.table)
     for (const { id, row } of patches) {
-      const held = this.#measured.get(this.#slotOf.get(id) ?? 0)
-      if (held && (!row || nameOf(row) !== held.name)) this.#release(id)
+      const subject = this.#measured.get(this.#slotOf.get(id) ?? 0)
+      if (subject && (!row || nameOf(row) !== subject.name)) this.#release(id)
     }
     if (patches.length > 0 && this.#measured.size < this.#slots.count) this.#fill(this.#options.rows())
   }
@@ -74,10 +74,10 @@ export class SubjectSeries implements ChangeListener {
     const shown = new Map<string, SubjectCounts>()
     const others: Float64Array[] = []
     for (let slot = 0; slot <= this.#slots.count; slot++) {
-      const held = this.#measured.get(slot)
+      const subject = this.#measured.get(slot)
       const counters = this.#countersAt(slot)
-      others.push(held?.before ?? counters)
-      if (held) shown.set(held.name, new SubjectCounts(difference(counters, held.before)))
+      others.push(subject?.before ?? counters)
+      if (subject) shown.set(subject.name, new SubjectCounts(difference(counters, subject.before)))
     }
     return shown.set(otherSubjects, new SubjectCounts(sumArrays(others)))
   }
@@ -115,11 +115,11 @@ export class SubjectSeries implements ChangeListener {
 }
 
 /**
- * Inserts `row` into `oldest`, which is sorted and at most `most` long. Most rows need only one comparison.
+ * Inserts `row` into `oldest`, which is sorted and at most `limit` long. Most rows need only one comparison.
  */
-function insertOldest(oldest: Row[], row: Row, most: number): void {
+function insertOldest(oldest: Row[], row: Row, limit: number): void {
   const last = oldest.at(-1)
-  const isFull = oldest.length === most
+  const isFull = oldest.length === limit
   if (isFull && (!last || byAge(row, last) > 0)) return
   const at = oldest.findIndex((other) => byAge(row, other) < 0)
   oldest.splice(at < 0 ? oldest.length : at, 0, row)

@@ -1,12 +1,12 @@
 // Detects workers that block in an endless loop or system call. If the whole process was stopped or lacks CPU
-// time, no worker is to blame; cluster/delivery/heartbeat.ts has what a node does after a pause.
+// time, no worker is to blame; cluster/delivery/heartbeat.ts describes what a node does after a pause.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { ThreadTimes } from '../../base/os/process.ts'
 
 export interface ThreadSample {
   /**
-   * Grows ten times within the limit while the event loop runs, and with each request, since one turn of a
-   * busy loop can take seconds.
+   * A heartbeat counter. It is incremented ten times per stall limit while the event loop runs, and with each
+   * request, since one iteration of a busy loop can take seconds.
    */
   readonly beats: number
   /** Undefined if the system does not provide them. */
@@ -16,7 +16,8 @@ export interface ThreadSample {
 /** Measures how long a thread has blocked, without time for which it is not to blame. */
 export class StallTimer {
   /**
-   * Longer gaps between samples are cut to this: this thread was delayed, and the other may have been too.
+   * Longer gaps between samples are capped at this: the watchdog's thread was delayed, and the watched thread
+   * may have been too.
    */
   readonly #gapMaxMs: number
   #sample: ThreadSample | undefined

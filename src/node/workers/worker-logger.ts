@@ -1,4 +1,5 @@
-// The logger of a worker. The agent writes its lines, because it owns the file and reopens it.
+// The logger of a worker. The agent (the main thread) writes its lines, because it owns the file and reopens
+// it.
 import { describeError } from '../../base/errors.ts'
 import type { LogLevel, LogThreshold } from '../../base/logs/log-threshold.ts'
 import type { LogFields, Logger } from '../../base/logs/logger.ts'
@@ -13,18 +14,18 @@ export function workerLogger(
 ): Logger {
   const at =
     (level: LogLevel) =>
-    (sentence: string, fields: LogFields = {}) => {
+    (message: string, fields: LogFields = {}) => {
       if (!threshold.admits(level)) return
       // Structured cloning would drop properties of errors, such as `code`.
       const plain = 'error' in fields ? { ...fields, error: plainError(fields.error) } : fields
       try {
-        write({ level, scope, sentence, fields: plain })
+        write({ level, scope, message, fields: plain })
       } catch {
         const entries = Object.entries(plain).map(([name, value]) => [
           name,
           name === 'error' ? value : describeError(value),
         ])
-        write({ level, scope, sentence, fields: Object.fromEntries(entries) })
+        write({ level, scope, message, fields: Object.fromEntries(entries) })
       }
     }
   return {
@@ -44,7 +45,7 @@ function plainError(error: unknown): unknown {
     ...Object.fromEntries(own),
     type: error.constructor.name,
     message: describeError(error),
-    // The stack trace of `UpstreamFailed` shows only the gateway's code, and not the upstream's fault.
+    // The stack trace of `UpstreamFailed` shows only the gateway's code, and not the cause in the upstream.
     ...(!(error instanceof UpstreamFailed) && { stack: stackOf(error) }),
   }
 }

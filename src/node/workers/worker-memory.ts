@@ -1,25 +1,29 @@
-// Connects a worker's memory budget to the read brake, the socket buffers and the streams' high-water mark.
+// Connects a worker's memory budget to the read throttle, the socket buffers and the streams' high-water
+// mark.
 
 import { getDefaultHighWaterMark, setDefaultHighWaterMark } from 'node:stream'
 import type { MemoryBudget } from '../../base/threads/memory-budget.ts'
 import { type MemoryMeterOptions, startMemoryBudget } from '../host/memory-watch.ts'
-import { ReadBrake } from './read-brake.ts'
-import { SocketSqueeze } from './socket-squeeze.ts'
+import { ReadThrottle } from './read-throttle.ts'
+import { SocketBufferLimiter } from './socket-buffer-limiter.ts'
 
-/** @param awaitedResponses  returns the worker's requests that wait for their service */
+/**
+ * @param awaitedResponses  returns the number of the worker's requests that are waiting for an upstream
+ *   response
+ */
 export function startWorkerMemory(
   options: MemoryMeterOptions,
   workers: number,
   awaitedResponses: () => number,
 ): MemoryBudget {
-  const brake = new ReadBrake(options.clock)
-  const squeeze = new SocketSqueeze(options.clock, workers, awaitedResponses)
-  const usualHighWaterMark = getDefaultHighWaterMark(false)
+  const readThrottle = new ReadThrottle(options.clock)
+  const bufferLimiter = new SocketBufferLimiter(options.clock, workers, awaitedResponses)
+  const defaultHighWaterMark = getDefaultHighWaterMark(false)
   const onMeasured = (memory: MemoryBudget) => {
-    // New sockets and streams then ask for a pause after one chunk.
-    setDefaultHighWaterMark(false, Math.min(usualHighWaterMark, memory.chunkBytes))
-    squeeze.follow(memory)
-    brake.follow(memory)
+    // New sockets and streams then apply backpressure after one chunk.
+    setDefaultHighWaterMark(false, Math.min(defaultHighWaterMark, memory.chunkBytes))
+    bufferLimiter.update(memory)
+    readThrottle.update(memory)
   }
-  return startMemoryBudget(options, onMeasured, (socket) => squeeze.add(socket))
+  return startMemoryBudget(options, onMeasured, (socket) => bufferLimiter.add(socket))
 }

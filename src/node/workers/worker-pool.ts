@@ -1,4 +1,4 @@
-// Runs the configured number of workers, and replaces those that end or hang.
+// Runs the configured number of workers, and replaces those that exit or hang.
 
 import type { HeapInfo } from 'node:v8'
 import { backoffMs } from '../../base/backoff.ts'
@@ -35,7 +35,7 @@ import {
 } from '../../proxy/stats/subject-counters.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { WorkerFailed } from '../host/errors.ts'
-import type { PluginFault } from './agent-client.ts'
+import type { PluginFailure } from './agent-client.ts'
 import { loopDelayBoundsMs } from './loop-delay.ts'
 import { SubjectSeries } from './subject-series.ts'
 import { type Stall, Watchdog } from './watchdog.ts'
@@ -62,8 +62,9 @@ export interface WorkerPoolOptions {
   readonly apisMax: number
   /** Time that a worker may block before it is replaced; 0 for no limit. */
   readonly stallLimitMs: number
+  /** Returns how long to wait for the workers' replies. */
   readonly answerLimits: () => ReplyLimits
-  /** Returns the present files of the vault `fs`, for a worker that starts. */
+  /** Returns the current files of the vault `fs`, for a worker that starts. */
   readonly vaultFiles?: () => VaultFiles | undefined
   readonly setup: Pick<
     WorkerSetup,
@@ -94,7 +95,7 @@ interface WorkerSlot {
   readonly counters: ProxyCounters
   thread: WorkerThread | undefined
   startedAtMs: number
-  /** Consecutive threads that ended within `stableMs`. */
+  /** Consecutive threads that exited within `stableMs`. */
   failures: number
 }
 
@@ -113,7 +114,7 @@ const replacementDelay = { initialMs: 100, maxMs: 5000 }
 const stableMs = 10_000
 /** Longer than the grace period of open requests. */
 const closeLimitMs = 3000
-/** A thread ends within milliseconds, unless it blocks outside of JavaScript. */
+/** A thread exits within milliseconds, unless it blocks outside of JavaScript. */
 const terminateLimitMs = 2000
 /**
  * The process is killed if a thread outlasts the stop, so a busy machine gets more time. With
@@ -130,7 +131,7 @@ export class WorkerPool {
   readonly #luaMemory: WorkerSetup['luaMemory']
   /** Responses that proxy-cache stores, shared by all workers. */
   readonly responseCache: SharedCache
-  /** Takes an invalidation of that cache to the other nodes. A feature sets it. */
+  /** Sends an invalidation of that cache to the other nodes. A feature sets it. */
   invalidate = async (_hash: number): Promise<void> => {}
   readonly #subjectSlots: WorkerSetup['subjectSlots']
   readonly #series: Readonly<Record<SubjectKind, SubjectSeries>>
@@ -140,7 +141,7 @@ export class WorkerPool {
   #launched: readonly WorkerThread[] = []
   /** Threads that can't be terminated: they block in a system call. */
   readonly #hanging = new Set<WorkerThread>()
-  /** Hanging threads that have left their slots, and have not ended yet. */
+  /** Hanging threads that have left their slots, and have not exited yet. */
   #terminating = 0
   #keepsAlive = true
   #closing = false
@@ -158,7 +159,7 @@ export class WorkerPool {
     this.#proxy = options.setup.proxy
     this.#listeners = [
       ...options.listen,
-      ...(options.streamListen ?? []).map((one) => ({ ...one, stream: true })),
+      ...(options.streamListen ?? []).map((item) => ({ ...item, stream: true })),
     ]
     const { catalog, apisMax } = options
     this.#slots = Array.from({ length: options.count }, (_, i) => createSlot(i + 1, apisMax))
@@ -189,7 +190,7 @@ export class WorkerPool {
 
   /**
    * Resolves once all launched workers listen.
-   * @throws {WorkerFailed} if one has ended since, too
+   * @throws {WorkerFailed} also if a worker has exited since its launch
    */
   async open(): Promise<void> {
     const threads = this.#launched
@@ -215,7 +216,7 @@ export class WorkerPool {
     return this.#listeners.filter(({ stream }) => stream)
   }
 
-  /** Returns the first port for HTTPS or for HTTP; undefined if no listener takes that protocol. */
+  /** Returns the first port for HTTPS or for HTTP; undefined if no listener serves that protocol. */
   portFor(scheme: 'http' | 'https'): number | undefined {
     return new Map(nameListeners(this.listeners, ['http', 'https'])).get(scheme)?.port
   }
@@ -225,7 +226,7 @@ export class WorkerPool {
     return this.#threads().filter((thread) => thread.isListening && !this.#watchdog.suspects(thread)).length
   }
 
-  /** Workers that ended unexpectedly or hung. */
+  /** Workers that exited unexpectedly or hung. */
   get deaths(): number {
     return this.#deaths
   }
@@ -234,10 +235,10 @@ export class WorkerPool {
     return this.#hangs
   }
 
-  /** One for each plugin that is not ready in some worker. */
-  get pluginFaults(): PluginFault[] {
-    const all = this.#threads().flatMap(({ pluginFaults }) => [...pluginFaults.values()])
-    return [...new Map(all.map((fault) => [fault.plugin, fault])).values()]
+  /** One failure for each plugin that is not ready in some worker. */
+  get pluginFailures(): PluginFailure[] {
+    const all = this.#threads().flatMap(({ pluginFailures }) => [...pluginFailures.values()])
+    return [...new Map(all.map((failure) => [failure.plugin, failure])).values()]
   }
 
   /** See `stallLimitMs`. */
@@ -245,7 +246,7 @@ export class WorkerPool {
     this.#watchdog.setLimit(ms)
   }
 
-  /** Sum of all workers, including ended ones, like the next five. */
+  /** Sums over all workers, including those that have exited. The counter methods below include them too. */
   count(counter: Counter): number {
     return this.#slots.reduce((sum, { counters }) => sum + counters.get(counter), 0)
   }
@@ -292,12 +293,12 @@ export class WorkerPool {
     const limitMs = this.#options.answerLimits()[limit]
     await Promise.allSettled(
       this.#threads().map((thread) =>
-        thread.limit(thread.rpc.call(method, ...args).then(add), limitMs, 'answer'),
+        thread.withLimit(thread.rpc.call(method, ...args).then(add), limitMs, 'answer'),
       ),
     )
   }
 
-  /** Does not wait: a worker that blocks takes the call when it continues. */
+  /** Does not wait: a worker that blocks handles the call when it continues. */
   notifyAll<Method extends WorkerMethod>(method: Method, ...args: WorkerArgs<Method>): void {
     for (const thread of this.#threads()) thread.rpc.notify(method, ...args)
   }
@@ -323,8 +324,8 @@ export class WorkerPool {
   }
 
   /**
-   * Asks one worker, as all do the same.
-   * @param act  completes "a worker thread did not"
+   * Calls a single worker, for methods where all would return the same.
+   * @param act  the verb phrase that completes the error message "a worker thread did not"
    * @throws {WorkerFailed}
    */
   async callOne<Method extends WorkerMethod>(
@@ -334,12 +335,12 @@ export class WorkerPool {
   ): Promise<WorkerResult<Method>> {
     const thread = this.#threads().find(({ isListening }) => isListening)
     if (!thread) throw new WorkerFailed('no worker thread is serving requests')
-    return thread.limit(thread.rpc.call(method, ...args), limitMs, act)
+    return thread.withLimit(thread.rpc.call(method, ...args), limitMs, act)
   }
 
   /**
    * Calls the workers that can have requests. A worker that still loads has none, and may block for long.
-   * @returns `isComplete` is false if a worker has not answered, or hangs and so keeps its connections
+   * @returns `isComplete` is false if a worker has not replied, or hangs and so keeps its connections
    */
   async callServing<Method extends WorkerMethod>(
     method: Method,
@@ -348,20 +349,20 @@ export class WorkerPool {
   ): Promise<{ results: WorkerResult<Method>[]; isComplete: boolean }> {
     const threads = this.#threads().filter(({ mayHaveRequests }) => mayHaveRequests)
     const outcomes = await Promise.allSettled(
-      threads.map((thread) => thread.limit(thread.rpc.call(method, ...args), limitMs, 'answer')),
+      threads.map((thread) => thread.withLimit(thread.rpc.call(method, ...args), limitMs, 'answer')),
     )
     const results = outcomes.filter((outcome) => outcome.status === 'fulfilled').map(({ value }) => value)
     const isComplete = results.length === threads.length && this.#hanging.size + this.#terminating === 0
     return { results, isComplete }
   }
 
-  /** Tells each client, with its next response, to use another connection. */
+  /** Disables keep-alive: each client's next response closes its connection. */
   endKeepAlive(): void {
     this.#keepsAlive = false
     this.notifyAll('endKeepAlive')
   }
 
-  /** Accepts no more requests and resolves once the open ones have finished, or `stop` has cut them. */
+  /** Accepts no more requests and resolves once the open ones have finished, or `stop` has aborted them. */
   async drain(): Promise<void> {
     this.#closing = true
     await Promise.all(this.#threads().map((thread) => thread.close(false).catch(() => undefined)))
@@ -406,7 +407,7 @@ export class WorkerPool {
         ...setup,
         number,
         stats,
-        nodeStats: this.#slots.map((one) => one.stats.proxy),
+        nodeStats: this.#slots.map((item) => item.stats.proxy),
         proxy: this.#proxy,
         vaultFiles: this.#options.vaultFiles?.(),
         balancing: balancing.connect(number),
@@ -493,7 +494,7 @@ export class WorkerPool {
     this.#onThreadExit(slot, ranMs)
   }
 
-  /** A thread that blocks in a system call ends when the call returns. */
+  /** A thread that blocks in a system call exits when the call returns. */
   async #terminate(thread: WorkerThread, limitMs = terminateLimitMs): Promise<void> {
     const { clock } = this.#options.services
     const timeout = () => new WorkerFailed('it is blocked in a system call, which cannot be interrupted')
@@ -501,9 +502,9 @@ export class WorkerPool {
       await withTimeout(clock, limitMs, thread.terminate(), timeout)
     } catch (error) {
       this.#hanging.add(thread)
-      const sentence = 'a worker that hangs cannot be ended: it keeps its connections until its call returns'
+      const message = 'a worker that hangs cannot be ended: it keeps its connections until its call returns'
       const { isRunning, ...where } = thread.pluginActivity ?? {}
-      this.#logger.error(sentence, { where: { ...where, inside: isRunning }, error })
+      this.#logger.error(message, { where: { ...where, inside: isRunning }, error })
     }
   }
 
@@ -512,7 +513,10 @@ export class WorkerPool {
   }
 }
 
-/** With the running plugin, or the `last` one. */
+/**
+ * Returns log fields for a worker, with the plugin that it is running, or under `last` the one that it ran
+ * last.
+ */
 function describeWorker({ number, thread }: WorkerSlot): LogFields {
   const where = thread?.pluginActivity
   if (!where) return { worker: number }

@@ -1,4 +1,5 @@
-// Messages between the agent and its workers, except for the catalog's (catalog/worker-link.ts).
+// Messages between the agent (the main thread) and its workers, except for the catalog's
+// (catalog/worker-link.ts).
 
 import type { ErrorTemplateOptions } from '../../base/http/error-templates.ts'
 import type { LogLevel } from '../../base/logs/log-threshold.ts'
@@ -25,7 +26,7 @@ import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
 import type { Variants } from '../../reports/traffic-terms.ts'
 import type { PublicConfig } from '../../settings/config.ts'
-import type { SeriesGrowth } from './series-table.ts'
+import type { SeriesIncrement } from './series-table.ts'
 
 /** How a worker handles requests; `reload` replaces it. */
 export interface ProxySetup {
@@ -38,7 +39,7 @@ export interface ProxySetup {
   readonly upstreamTls: UpstreamTlsContextOptions
   /** `config` lacks this setting, since its URL can hold a password. */
   readonly outgoingProxy?: OutgoingProxyOptions | undefined
-  /** Undefined if errors have their usual bodies. */
+  /** Undefined if errors have their default bodies. */
   readonly errorTemplates?: ErrorTemplateOptions | undefined
   /** Where relative paths of `custom_plugins` start. */
   readonly pluginDir: string
@@ -63,7 +64,7 @@ export interface WorkerStats {
 export interface WorkerSetup {
   /** From 1. */
   readonly number: number
-  /** Has the text by the time that the worker listens. */
+  /** The node's id as ASCII text. It is filled in before the worker listens. */
   readonly nodeId: SharedArrayBuffer
   /** Like `nodeId`. */
   readonly clusterId: SharedArrayBuffer
@@ -74,7 +75,7 @@ export interface WorkerSetup {
   readonly nodeStats: readonly SharedArrayBuffer[]
   /** See base/threads/memory-ledger.ts. */
   readonly memoryLedger: SharedArrayBuffer
-  /** Assign subjects to their counters, see proxy/stats/subject-counters.ts. */
+  /** Assign subjects (APIs, routes and services) to their counters, see proxy/stats/subject-counters.ts. */
   readonly subjectSlots: Readonly<Record<SubjectKind, SharedArrayBuffer>>
   /** Request counts of all workers, see counters/local-counters.ts. */
   readonly localCounters: SharedArrayBuffer
@@ -95,7 +96,7 @@ export interface WorkerSetup {
   readonly reusePort: boolean
   /** 48 random bytes, shared so that each worker can resume the TLS sessions of the others. */
   readonly ticketKeys: Uint8Array
-  /** The worker refuses requests after this deadline (base/threads/deadline.ts). */
+  /** The worker rejects requests after this deadline (base/threads/deadline.ts). */
   readonly freshness: SharedArrayBuffer
   /** See base/logs/log-threshold.ts. */
   readonly logThreshold: SharedArrayBuffer
@@ -105,12 +106,15 @@ export interface WorkerSetup {
   readonly version: string
 }
 
-/** The requests of a worker since it was last asked. */
+/** The requests of a worker since the last `takeActivity`. */
 export interface WorkerActivity {
   readonly routes: readonly CountsEntry[]
   /** By the id of the route. Undefined until the plugin canary has counted a response. */
   readonly variants?: Variants<readonly CountsEntry[]> | undefined
-  /** See `ResponseCounts`. By the id of the route. */
+  /**
+   * The requests that went to the original service because the canary had no healthy target, by route id. See
+   * `ResponseCounts`.
+   */
   readonly diverted: ReadonlyMap<string, number>
   readonly open: readonly OpenCounts[]
   /** By the id of the address. */
@@ -128,27 +132,30 @@ export interface WorkerMethods extends Pick<Gateway, 'setShadow' | 'takeShadow' 
   /** Resolves once the requests are closed. */
   endRequests(owner: RequestOwner): Promise<EndedCounts>
   /** Returns the series that plugins have counted since the last call. */
-  takeSeries(): readonly SeriesGrowth[]
+  takeSeries(): readonly SeriesIncrement[]
   /** @param openSinceMs  undefined to count no open requests */
   takeActivity(openSinceMs: number | undefined): WorkerActivity
-  /** Returns the requests that have failed or were refused since the last call. */
-  takeRefusals(): readonly RequestRecord[]
+  /** Returns the requests that have failed or were rejected since the last call. */
+  takeRejections(): readonly RequestRecord[]
   takeWatched(order: WatchPoll): WatchedRequests
   endWatch(id: string): void
   /** See `CountBatch`. */
   onCountLate(id: number, failures: readonly CountFailure[]): void
-  answerPermits(replies: readonly PermitReply[]): void
-  takeVaultFiles(files: VaultFiles): void
-  /** Tells each client, with its next response, to use another connection. */
+  onPermitReplies(replies: readonly PermitReply[]): void
+  setVaultFiles(files: VaultFiles): void
+  /** Disables keep-alive: each client's next response closes its connection. */
   endKeepAlive(): void
-  /** Accepts no more requests and resolves once the open ones have finished; `cut` limits their time. */
-  close(cut: boolean): Promise<void>
+  /**
+   * Accepts no more requests and resolves once the open ones have finished; with `abort`, they get only a
+   * short grace period.
+   */
+  close(abort: boolean): Promise<void>
 }
 
 /** Written to the node's log by the agent. */
 export interface WorkerLogLine {
   readonly level: LogLevel
   readonly scope: string
-  readonly sentence: string
+  readonly message: string
   readonly fields: LogFields
 }

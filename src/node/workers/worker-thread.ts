@@ -1,4 +1,4 @@
-// A worker thread as the agent sees it.
+// A worker thread as the agent (the main thread) sees it.
 
 import type { HeapInfo } from 'node:v8'
 import { Worker } from 'node:worker_threads'
@@ -22,7 +22,7 @@ import {
 import { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import { semiSpaceMb } from '../../settings/memory-plan.ts'
 import { WorkerFailed } from '../host/errors.ts'
-import type { AgentMethods, PluginFault } from './agent-client.ts'
+import type { AgentMethods, PluginFailure } from './agent-client.ts'
 import { loopDelayBoundsMs } from './loop-delay.ts'
 import { stackOf } from './stack.ts'
 import type { ThreadSample, WatchedThread } from './watchdog.ts'
@@ -45,7 +45,9 @@ export interface WorkerThreadOptions {
  * that start on two cores, even listening can take over ten seconds.
  */
 const prepareLimitMs = 60_000
-/** Interrupts wait for JavaScript: a thread that takes longer blocks outside of it. */
+/**
+ * V8 handles interrupts only while JavaScript runs, so a thread that takes longer is blocked in native code.
+ */
 const interruptLimitMs = 1000
 /** A profile begins with a list of all compiled code, which takes over a second on a busy machine. */
 const profileStartLimitMs = 3000
@@ -53,10 +55,10 @@ const profileStartLimitMs = 3000
 const profileMs = 50
 
 export class WorkerThread implements WatchedThread {
-  /** Resolves when the thread has ended, with the error that ended it if there was one. */
+  /** Resolves when the thread has exited, with the error that caused it if there was one. */
   readonly ended: Promise<unknown>
   readonly rpc: ThreadRpc<WorkerMethods>
-  readonly pluginFaults = new Map<string, PluginFault>()
+  readonly pluginFailures = new Map<string, PluginFailure>()
   readonly #clock: Clock
   readonly #thread: Worker
   readonly #link: AgentLink
@@ -64,7 +66,7 @@ export class WorkerThread implements WatchedThread {
   readonly #loopDelay: Histogram
   readonly #counters: ProxyCounters
   readonly #pluginActivity: PluginActivityTracker
-  /** See base/os/process.ts. */
+  /** The thread's name in the operating system, see base/os/process.ts. */
   #name: string | undefined
   #isListening = false
   #mayHaveRequests = false
@@ -101,13 +103,13 @@ export class WorkerThread implements WatchedThread {
       ...rowWriter,
       count: (requests, id) =>
         countBatch(requests, (failures) => this.rpc.notify('onCountLate', id, failures)),
-      reportFault: (key, fault) =>
-        fault ? this.pluginFaults.set(key, fault) : this.pluginFaults.delete(key),
+      reportFault: (key, failure) =>
+        failure ? this.pluginFailures.set(key, failure) : this.pluginFailures.delete(key),
       orderPermits: ownPermits.order,
       invalidate,
       writeLines,
-      log: ({ level, scope, sentence, fields }) =>
-        logger.scope(scope)[level](sentence, { ...fields, thread: threadId }),
+      log: ({ level, scope, message, fields }) =>
+        logger.scope(scope)[level](message, { ...fields, thread: threadId }),
     }
     this.#link = new AgentLink({ end: agent, catalog, logger, onLost: () => void this.#thread.terminate() })
     this.rpc = new ThreadRpc(
@@ -116,7 +118,7 @@ export class WorkerThread implements WatchedThread {
       ({ message, hint }) => new WorkerFailed(message, { hint }),
     )
     this.ended = this.#waitForExit()
-    // Only the end of the thread closes its upstream requests.
+    // The thread's permits are released only at its exit, since only that closes its upstream requests.
     void this.ended.then(ownPermits.close)
     this.#prepared = this.rpc.call('prepare')
     // A rejection before `prepare` is called must not end the process.
@@ -128,7 +130,7 @@ export class WorkerThread implements WatchedThread {
    * @throws {WorkerFailed}
    */
   async prepare(): Promise<void> {
-    this.#name = await this.limit(this.#prepared, prepareLimitMs, 'get ready')
+    this.#name = await this.withLimit(this.#prepared, prepareLimitMs, 'get ready')
   }
 
   /**
@@ -137,7 +139,7 @@ export class WorkerThread implements WatchedThread {
    */
   async open(listen: readonly Listener[]): Promise<readonly Listener[]> {
     this.#mayHaveRequests = true
-    const bound = await this.limit(this.rpc.call('open', listen), prepareLimitMs, 'listen')
+    const bound = await this.withLimit(this.rpc.call('open', listen), prepareLimitMs, 'listen')
     this.#isListening = true
     return bound
   }
@@ -147,20 +149,20 @@ export class WorkerThread implements WatchedThread {
    * @throws {WorkerFailed}
    */
   async reload(proxy: ProxySetup): Promise<void> {
-    await this.limit(this.rpc.call('reload', proxy), prepareLimitMs, 'reload')
+    await this.withLimit(this.rpc.call('reload', proxy), prepareLimitMs, 'reload')
   }
 
-  /** Resolves once all requests have finished; `cut` limits their time. */
-  async close(cut: boolean): Promise<void> {
-    await this.rpc.call('close', cut)
+  /** Resolves once all requests have finished; with `abort`, they get only a short grace period. */
+  async close(abort: boolean): Promise<void> {
+    await this.rpc.call('close', abort)
   }
 
   /** @throws {WorkerFailed} */
   heap(): Promise<HeapInfo> {
-    return this.limit(this.#thread.getHeapStatistics(), interruptLimitMs, 'tell its heap')
+    return this.withLimit(this.#thread.getHeapStatistics(), interruptLimitMs, 'tell its heap')
   }
 
-  /** False until it is told to listen. */
+  /** False until `open` is called. */
   get mayHaveRequests(): boolean {
     return this.#mayHaveRequests
   }
@@ -184,26 +186,30 @@ export class WorkerThread implements WatchedThread {
     return this.#pluginActivity.read()
   }
 
-  /** The functions that it executes; undefined if it has ended or blocks outside of JavaScript. */
+  /** The functions that it executes; undefined if it has exited or blocks outside of JavaScript. */
   async stack(): Promise<readonly string[] | undefined> {
     try {
-      const profile = await this.limit(this.#thread.startCpuProfile(), profileStartLimitMs, 'show its stack')
+      const profile = await this.withLimit(
+        this.#thread.startCpuProfile(),
+        profileStartLimitMs,
+        'show its stack',
+      )
       await this.#clock.sleep(profileMs)
-      return stackOf(await this.limit(profile.stop(), interruptLimitMs, 'show its stack'))
+      return stackOf(await this.withLimit(profile.stop(), interruptLimitMs, 'show its stack'))
     } catch {
       return undefined
     }
   }
 
-  /** Resolves when the thread has ended: a call outside of JavaScript has to return first. */
+  /** Resolves when the thread has exited: a call outside of JavaScript has to return first. */
   async terminate(): Promise<void> {
     this.#link.close()
     await this.#thread.terminate()
   }
 
   /** @throws {WorkerFailed} if `result` takes longer than `limitMs` */
-  limit<T>(result: Promise<T>, limitMs: number, act: string): Promise<T> {
-    const error = () => new WorkerFailed(`a worker thread did not ${act} within ${limitMs / 1000} s`)
+  withLimit<T>(result: Promise<T>, limitMs: number, action: string): Promise<T> {
+    const error = () => new WorkerFailed(`a worker thread did not ${action} within ${limitMs / 1000} s`)
     return withTimeout(this.#clock, limitMs, result, error)
   }
 

@@ -88,10 +88,10 @@ import {
 import { isForNamesake, routePlugins, shippedParts } from '../host/plugins.ts'
 import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { type AgentClient, createAgentClient } from './agent-client.ts'
-import { bodyRoomOf, isInMemory } from './body-room.ts'
+import { bodyCapacityOf, isInMemory } from './body-capacity.ts'
 import { lineRelay } from './line-relay.ts'
 import { LoopDelay, loopDelayBoundsMs } from './loop-delay.ts'
-import { type SeriesGrowth, SeriesTable } from './series-table.ts'
+import { type SeriesIncrement, SeriesTable } from './series-table.ts'
 import { workerLogger } from './worker-logger.ts'
 import { startWorkerMemory } from './worker-memory.ts'
 import type { ProxySetup, WorkerActivity, WorkerMethods, WorkerSetup } from './worker-protocol.ts'
@@ -120,7 +120,7 @@ class ProxyWorker implements WorkerMethods {
   #variantCounts: Variants<BusiestCounts> | undefined
   #diverted = new Map<string, number>()
   readonly #targetCounts = new BusiestCounts<number>()
-  readonly #refusals = new RecentRejections()
+  readonly #rejections = new RecentRejections()
   readonly #watches = new RequestWatches()
   readonly #router = new Router()
   readonly #routes: RouteTables
@@ -166,17 +166,17 @@ class ProxyWorker implements WorkerMethods {
         ledger: new MemoryLedger(setup.memoryLedger, setup.number),
         counters: () => allCounters,
         hasFilesInMemory: isInMemory(config.working_dir),
-        // The first measurement precedes the catalog.
+        // The first measurement runs before `#catalog` is assigned.
         dropCaches: () => this.#catalog?.shrinkCache(),
       },
       config.workers,
-      // The first measurement precedes the fair share.
+      // The first measurement runs before `#fairShare` is assigned.
       () => this.#fairShare?.waiting ?? 0,
     )
     this.#memory = memory
     this.#compressors = new Compressors(memory)
     this.#bodyBudget = new BodyBudget({
-      ...bodyRoomOf(config, () => memory.measure()),
+      ...bodyCapacityOf(config, () => memory.measure()),
       memory,
       onBurstEnd: () => this.#memoryRelease.noteBurst(),
       clock: systemClock,
@@ -207,7 +207,7 @@ class ProxyWorker implements WorkerMethods {
     const pluginCounters = new PluginCounters(new Float64Array(stats.plugins))
     const forPlugins = { ...common, counters: pluginCounters }
     this.#pluginCounters = pluginCounters
-    // A call takes the descriptor that its request would use for the upstream.
+    // A plugin's outgoing call uses the file descriptor that its request would use for the upstream.
     this.#calls = new CallBudget({ ...forPlugins, memory, callsMax: config['proxy.connections_max'] })
     process.on('uncaughtException', unhandledErrorListener({ ...forPlugins, fail: endThread }))
     this.onCountLate = agent.onCountLate
@@ -257,7 +257,7 @@ class ProxyWorker implements WorkerMethods {
   }
 
   async prepare(): Promise<string | undefined> {
-    this.#prepared = this.#makeGateway(this.#setup.proxy).then((gateway) => {
+    this.#prepared = this.#createGateway(this.#setup.proxy).then((gateway) => {
       this.#gateway = gateway
     })
     await this.#prepared
@@ -289,15 +289,15 @@ class ProxyWorker implements WorkerMethods {
     for (const inbound of this.#inbounds) inbound.present(setup.pair)
     this.#pair = setup.pair
     this.#hosts.expireAll()
-    const next = await this.#makeGateway(setup)
-    // The former plugins serve the requests while the new ones load their data.
+    const next = await this.#createGateway(setup)
+    // The previous plugins serve the requests while the new ones load their data.
     if (this.#inbounds.length > 0) await this.#start(next)
     this.#gateway = next
     if (before) this.#replaced.set(before, this.#retire(before))
   }
 
   #start(gateway: Gateway): Promise<void> {
-    // Asking for the position applies the changes that have been posted.
+    // Reading the position applies the changes that have been posted.
     this.#catalog.position()
     return gateway.start()
   }
@@ -332,12 +332,13 @@ class ProxyWorker implements WorkerMethods {
     return this.#gateway?.takeShadow() ?? 'failed'
   }
 
-  takeSeries(): readonly SeriesGrowth[] {
+  takeSeries(): readonly SeriesIncrement[] {
     return this.#series.take()
   }
 
   takeActivity(openSinceMs: number | undefined): WorkerActivity {
-    const open = openSinceMs === undefined ? [] : this.#gateways.flatMap((one) => one.countOpen(openSinceMs))
+    const open =
+      openSinceMs === undefined ? [] : this.#gateways.flatMap((gateway) => gateway.countOpen(openSinceMs))
     const diverted = this.#diverted
     this.#diverted = new Map()
     const variants = this.#variantCounts
@@ -350,8 +351,8 @@ class ProxyWorker implements WorkerMethods {
     }
   }
 
-  takeRefusals(): readonly RequestRecord[] {
-    return this.#refusals.take()
+  takeRejections(): readonly RequestRecord[] {
+    return this.#rejections.take()
   }
 
   takeWatched(order: WatchPoll): WatchedRequests {
@@ -362,20 +363,20 @@ class ProxyWorker implements WorkerMethods {
     this.#watches.end(id)
   }
 
-  answerPermits(replies: readonly PermitReply[]): void {
+  onPermitReplies(replies: readonly PermitReply[]): void {
     this.#permits.receive(replies)
   }
 
-  takeVaultFiles(files: VaultFiles): void {
-    this.#routes.takeVaultFiles(files)
+  setVaultFiles(files: VaultFiles): void {
+    this.#routes.setVaultFiles(files)
   }
 
   endKeepAlive(): void {
     for (const inbound of this.#inbounds) inbound.endKeepAlive()
   }
 
-  async close(cut: boolean): Promise<void> {
-    await Promise.all(this.#inbounds.map((inbound) => (cut ? inbound.stop() : inbound.drain())))
+  async close(abort: boolean): Promise<void> {
+    await Promise.all(this.#inbounds.map((inbound) => (abort ? inbound.stop() : inbound.drain())))
     await Promise.all([this.#gateway?.stop(), ...this.#replaced.values()])
     this.#accessLog?.flush()
     await this.#counting.cluster.stop()
@@ -406,7 +407,7 @@ class ProxyWorker implements WorkerMethods {
     return new AccessLog({ format, clock: systemClock, lines, hasUnseenPlugins: () => !this.#router.isEmpty })
   }
 
-  async #makeGateway(setup: ProxySetup): Promise<Gateway> {
+  async #createGateway(setup: ProxySetup): Promise<Gateway> {
     const { config, expectsRoutes, upstreamTls, pluginDir, pluginVersions } = setup
     const heldBytesMax = config['proxy.held_body_max']
     const uploadPauseMs = config['proxy.upload_pause']
@@ -415,7 +416,7 @@ class ProxyWorker implements WorkerMethods {
     const plugins = await loadPlugins(shippedParts, config.custom_plugins, pluginDir, pluginVersions)
     const generation = ++this.#generations
     this.#loopDelay.fitStallLimit(config.worker_timeout)
-    // Creating one is slow, so a reload keeps it unless its options changed.
+    // Creating a TLS context is slow, so a reload keeps it unless its options changed.
     if (!this.#upstreamTls.hasOptions(upstreamTls)) this.#upstreamTls = new UpstreamTlsContext(upstreamTls)
     return createProxy({
       catalog: this.#catalog,
@@ -448,8 +449,8 @@ class ProxyWorker implements WorkerMethods {
         traceSamplingRate: config['proxy.trace_sampling_rate'],
         validationBudget: config['proxy.validation_budget'],
         isForNamesake,
-        reportFault: (plugin, fault) =>
-          this.#reportFault(`${generation} ${plugin}`, fault && { plugin, ...fault }),
+        reportFault: (plugin, failure) =>
+          this.#reportFault(`${generation} ${plugin}`, failure && { plugin, ...failure }),
         memory: this.#memory,
         cacheShare: cacheShare(),
         responseCache: new SharedCache(this.#setup.responseCache),
@@ -503,7 +504,8 @@ class ProxyWorker implements WorkerMethods {
         // Idle connections use descriptors that requests to other upstreams may need.
         keptMax: Math.ceil(config['proxy.connections_max'] / 2),
         heldBytesMax,
-        // The 408 of a stalled upload can be late, so a pause of the same length would end first.
+        // The 408 for a stalled upload can be late, so a pause limit as long as the grace period would expire
+        // first.
         uploadPauseMs: uploadPauseMs < config['proxy.upload_grace'] ? uploadPauseMs : Infinity,
       }),
       sendsProxyHeader: config.stream_proxy_protocol,
@@ -527,7 +529,7 @@ class ProxyWorker implements WorkerMethods {
       fairShare: this.#fairShare,
       routeCounts: this.#routeCounts,
       targetCounts: this.#targetCounts,
-      refusals: this.#refusals,
+      refusals: this.#rejections,
       watches: this.#watches,
       failureLog: new FailureLog(systemClock, logger.scope('proxy')),
       pluginActivity: this.#pluginActivity,
@@ -543,12 +545,12 @@ function createConnectionLimit(
   parts: Pick<ConnectionLimitOptions, 'memory' | 'counters' | 'logger'>,
 ): ConnectionLimit {
   const connectionsMax = config['proxy.connections_max']
-  const room = connectionCapacityFor(openFilesMax(), config.workers, config['postgres.pool_size'])
-  const reserve = reserveForConnections(room, connectionsMax)
+  const capacity = connectionCapacityFor(openFilesMax(), config.workers, config['postgres.pool_size'])
+  const reserve = reserveForConnections(capacity, connectionsMax)
   return new ConnectionLimit({ ...parts, connectionsMax, reserve, clock: systemClock })
 }
 
-/** An exception in the listener of `uncaughtException` ends the thread, and reaches the main thread. */
+/** An exception in the listener of `uncaughtException` terminates the thread, and reaches the main thread. */
 function endThread(error: unknown): never {
   throw error
 }

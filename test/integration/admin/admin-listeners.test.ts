@@ -8,7 +8,7 @@ import Koa from 'koa'
 import { AdminServer } from '../../../src/admin/listeners/admin-server.ts'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import { adminAddresses } from '../../../src/node/host/ports.ts'
-import { AdminApis, pageUrl } from '../../../src/node/listeners/admin-apis.ts'
+import { AdminApis, adminUiUrl } from '../../../src/node/listeners/admin-apis.ts'
 import { type Config, loadConfig } from '../../../src/settings/config.ts'
 import { captureLines } from '../../../src/testing/captured-lines.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
@@ -78,9 +78,9 @@ describe('Admin APIs of a node', () => {
       admin_listen_2: '[::]:8002',
       admin_ssl_listen: '[::1]:8444',
     }
-    expect(pageUrl(listeners, '10.0.0.1:7946')).to.equal('http://10.0.0.1:8002')
-    expect(pageUrl(listeners, '[fd00::1]:7946')).to.equal('http://[fd00::1]:8002')
-    expect(pageUrl({ admin_listen: '0.0.0.0:8002' }, '[fd00::1]:7946')).to.equal(null)
+    expect(adminUiUrl(listeners, '10.0.0.1:7946')).to.equal('http://10.0.0.1:8002')
+    expect(adminUiUrl(listeners, '[fd00::1]:7946')).to.equal('http://[fd00::1]:8002')
+    expect(adminUiUrl({ admin_listen: '0.0.0.0:8002' }, '[fd00::1]:7946')).to.equal(null)
   })
 
   it('never take a client behind the PROXY protocol for one on this machine', async () => {

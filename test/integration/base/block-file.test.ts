@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { BlockFile, blockBytes } from '../../../src/base/os/block-file.ts'
 import { ContainerMemory } from '../../../src/base/os/container-memory.ts'
-import { bodyRoomOf } from '../../../src/node/workers/body-room.ts'
+import { bodyCapacityOf } from '../../../src/node/workers/body-capacity.ts'
 import { eventually } from '../../support/wait.ts'
 
 describe('the temporary file for bodies', () => {
@@ -54,8 +54,9 @@ describe('the temporary file for bodies', () => {
   })
 
   const roomIn = (working_dir: string, given?: number) =>
-    bodyRoomOf({ working_dir, workers: 1, 'proxy.body_budget': 1000, 'proxy.body_disk_budget': given }, () =>
-      new ContainerMemory().read(),
+    bodyCapacityOf(
+      { working_dir, workers: 1, 'proxy.body_budget': 1000, 'proxy.body_disk_budget': given },
+      () => new ContainerMemory().read(),
     )
 
   it('is used on a tmpfs, within the memory', async function () {

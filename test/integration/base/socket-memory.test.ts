@@ -8,8 +8,8 @@ import { acceptedBytes, deliveredBytes } from '../../../src/base/node-internals/
 import { unsentBytes } from '../../../src/base/node-internals/socket-buffers.ts'
 import { sweepMs } from '../../../src/base/threads/memory-budget.ts'
 import { SharedCache, sharedCacheBuffer } from '../../../src/base/threads/shared-cache.ts'
-import { ReadBrake } from '../../../src/node/workers/read-brake.ts'
-import { SocketSqueeze } from '../../../src/node/workers/socket-squeeze.ts'
+import { ReadThrottle } from '../../../src/node/workers/read-throttle.ts'
+import { SocketBufferLimiter } from '../../../src/node/workers/socket-buffer-limiter.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { ScriptedMemory, type usedMbOf } from '../../support/base/scripted-memory.ts'
 import { skipWithout } from '../../support/programs/program.ts'
@@ -39,11 +39,11 @@ describe('the sockets of a worker without memory', () => {
 
   it('are not read while the brake holds, and lose nothing', async () => {
     const [braked, free] = [await connectPair(), await connectPair()]
-    const brake = new ReadBrake(clock)
+    const brake = new ReadThrottle(clock)
     memory.track(braked.accepted)
     const arrival = once(braked.accepted, 'data')
     memory.enter('critical')
-    brake.follow(memory)
+    brake.update(memory)
     braked.client.write('first')
     free.client.write('second')
     await once(free.accepted, 'data')
@@ -52,21 +52,21 @@ describe('the sockets of a worker without memory', () => {
     expect(String(await arrival)).to.equal('first')
 
     // The use has not grown since, so the brake stays off.
-    brake.follow(memory)
+    brake.update(memory)
     braked.client.write('third')
     expect(String(await once(braked.accepted, 'data'))).to.equal('third')
   })
 
   it('are read on while another program grows', async () => {
     const { client, accepted } = await connectPair()
-    const brake = new ReadBrake(clock)
+    const brake = new ReadThrottle(clock)
     memory.track(accepted)
     memory.next.ownBytes = 90 * 2 ** 20
     for (const usedMb of [220, 230]) {
       clock.advance(sweepMs)
       memory.next.usedBytes = usedMb * 2 ** 20
       memory.measure()
-      brake.follow(memory)
+      brake.update(memory)
     }
     client.write('first')
     expect(String(await once(accepted, 'data'))).to.equal('first')
@@ -74,12 +74,12 @@ describe('the sockets of a worker without memory', () => {
 
   it('are read on while the use rebounds from draining socket buffers', async () => {
     const { client, accepted } = await connectPair()
-    const brake = new ReadBrake(clock)
+    const brake = new ReadThrottle(clock)
     memory.track(accepted)
     const followMb = (usedMb: number) => {
       Object.assign(memory.next, { usedBytes: usedMb * 2 ** 20, socketBytes: 80 * 2 ** 20 })
       memory.measure()
-      brake.follow(memory)
+      brake.update(memory)
     }
     followMb(230)
     clock.advance(sweepMs)
@@ -102,10 +102,10 @@ describe('the sockets of a worker without memory', () => {
     it('get narrow buffers only under pressure, beginning with those that hold the most', async () => {
       const [paused, quiet, later] = [await connectPair(), await connectPair(), await connectPair()]
       const sockets = [paused.accepted, quiet.accepted]
-      const squeeze = new SocketSqueeze(clock, 1, () => 0)
+      const squeeze = new SocketBufferLimiter(clock, 1, () => 0)
       const narrowAt = (level: keyof typeof usedMbOf) => {
         memory.enter(level, 1000)
-        squeeze.follow(memory)
+        squeeze.update(memory)
         return sockets.map(isNarrow)
       }
       for (const socket of sockets) memory.track(socket)
@@ -126,7 +126,7 @@ describe('the sockets of a worker without memory', () => {
       memory.next.socketBytes = 50 * 2 ** 20
       memory.enter('none')
       const narrowWith = (responses: number) => {
-        new SocketSqueeze(clock, 1, () => responses).follow(memory)
+        new SocketBufferLimiter(clock, 1, () => responses).update(memory)
         return isNarrow(accepted)
       }
       expect([100, 1000].map(narrowWith)).to.deep.equal([false, true])
@@ -135,7 +135,7 @@ describe('the sockets of a worker without memory', () => {
     it('get narrow buffers early if many have begun to queue data, but not for idle ones', async () => {
       const [paused, quiet] = [await connectPair(), await connectPair()]
       const narrowWith = (workers: number) => {
-        new SocketSqueeze(clock, workers, () => 0).follow(memory)
+        new SocketBufferLimiter(clock, workers, () => 0).update(memory)
         return isNarrow(quiet.accepted)
       }
       for (const { accepted } of [paused, quiet]) memory.track(accepted)
@@ -151,7 +151,7 @@ describe('the sockets of a worker without memory', () => {
       const { accepted } = await connectPair()
       memory.track(accepted)
       memory.enter('critical')
-      new SocketSqueeze(clock, 1, () => 0).follow(memory)
+      new SocketBufferLimiter(clock, 1, () => 0).update(memory)
       expect(isNarrow(accepted)).to.equal(false)
     })
 

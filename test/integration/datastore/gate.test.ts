@@ -6,7 +6,7 @@ import pg from 'pg'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { Database } from '../../../src/datastore/postgres/database.ts'
 import { neededMigrations, ownModules } from '../../../src/datastore/postgres/migrate.ts'
-import { agreeToDatastore, migrateDatastore } from '../../../src/node/host/datastore.ts'
+import { approveDatastore, migrateDatastore } from '../../../src/node/host/datastore.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { parts } from '../../support/event-log/log.ts'
 import { plainDatabase } from '../../support/unguarded.ts'
@@ -244,7 +244,7 @@ describe('the gate of the datastore', () => {
       expect(await migrate()).to.include('datastore-away no-tables')
       expect(await owned.query(`select from pg_tables where schemaname = 'public'`)).to.deep.equal([])
       held = undefined
-      await agreeToDatastore(database)
+      await approveDatastore(database)
       held = 'ours'
       expect([await migrate(), await read()]).to.deep.equal(['done', 'done'])
     })

@@ -11,7 +11,7 @@ import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import { ConfigurationProcesses } from '../../../src/features/config-files/configuration-processes.ts'
 import { FileApplier } from '../../../src/features/config-files/file-applier.ts'
 import { uncheckedAbilities as abilities } from '../../../src/model/row-needs.ts'
-import { migrateDatastore, migratePatiently } from '../../../src/node/host/datastore.ts'
+import { migrateDatastore, migrateWithoutTimeout } from '../../../src/node/host/datastore.ts'
 import type { Plugin } from '../../../src/plugins/api/plugin.ts'
 import { withText } from '../../support/admin/exports.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
@@ -170,7 +170,7 @@ describe('a scarce datastore @slow', () => {
     const plugins = [pluginThatRuns('create table late ()')]
     const error = await migrateDatastore(database, plugins, services, () => {}).catch((error) => error)
     expect(error.message).to.include('more than 30 minutes')
-    await migratePatiently(database, plugins, services, () => {}).finally(done.resolve)
+    await migrateWithoutTimeout(database, plugins, services, () => {}).finally(done.resolve)
     await holding
     expect(await test.query('select name from migrations_late')).to.deep.equal([{ name: '0001' }])
   })

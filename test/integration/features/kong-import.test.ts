@@ -16,7 +16,7 @@ import { importIfDue } from '../../../src/features/kong-import/kong-tables.ts'
 import { readKong, type Transfer, transferKong } from '../../../src/features/kong-import/transfer.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { isSecret } from '../../../src/model/tables/secret-hash.ts'
-import { agreeToDatastore, migrateDatastore } from '../../../src/node/host/datastore.ts'
+import { approveDatastore, migrateDatastore } from '../../../src/node/host/datastore.ts'
 import { loadPlugins } from '../../../src/node/host/plugins.ts'
 import type { Config } from '../../../src/settings/config.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -397,7 +397,7 @@ describe("the import of Kong's tables @slow", () => {
       onKeyMissing: async () => {},
     })
     expect(await start({}, withCopy).catch(({ condition }) => condition)).to.equal('other-cluster')
-    await agreeToDatastore(database)
+    await approveDatastore(database)
     expect(await start({}, withCopy), 'agreed to be empty').to.equal(0)
     await kong.query('drop sequence troop_beside_public.troop_may_be_empty')
 

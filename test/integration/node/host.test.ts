@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { openHost } from '../../../src/node/steps/host.ts'
-import { NodeLife } from '../../../src/node/steps/node-life.ts'
+import { NodeLifecycle } from '../../../src/node/steps/node-lifecycle.ts'
 import { loadConfig } from '../../../src/settings/config.ts'
 
 describe('the host of a node', () => {
@@ -18,7 +18,7 @@ describe('the host of a node', () => {
     const anyPort = [...ports, 'CLUSTER_LISTEN_RPC'].map((name) => [`TROOP_${name}`, '127.0.0.1:0'])
     const env = { ...Object.fromEntries(anyPort), TROOP_WORKING_DIR: dir }
     const { config } = await loadConfig({ path: '/dev/null', env })
-    const life = new NodeLife()
+    const life = new NodeLifecycle()
     const before = process.listenerCount('SIGQUIT')
     const handlers = () => process.listenerCount('SIGQUIT') - before
     const { nodeFiles } = await openHost(

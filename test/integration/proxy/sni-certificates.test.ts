@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import type { LogFields } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { certificateFaults, certificateWarnings } from '../../../src/node/host/certificate-checks.ts'
+import { certificateErrors, certificateWarnings } from '../../../src/node/host/certificate-checks.ts'
 import {
   loadConfiguredPair,
-  loadOwnPair,
   loadPair,
+  loadSelfSignedPair,
   readAuthorities,
 } from '../../../src/node/host/certificates.ts'
 import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
@@ -149,7 +149,7 @@ describe('certificates of the TLS listener', () => {
   })
 
   describe('self-signed certificates', () => {
-    const own = () => loadOwnPair(workingDirAt(dir), surroundings())
+    const own = () => loadSelfSignedPair(workingDirAt(dir), surroundings())
 
     it('generates a certificate once, with a private key that only the owner can read', async () => {
       const made = await own()
@@ -201,7 +201,7 @@ describe('certificates of the TLS listener', () => {
       TROOP_PROXY_UPSTREAM_CERTIFICATE_AUTHORITY: caPath,
     })
     const faults = async (env: Record<string, string>) =>
-      certificateFaults((await loadConfig({ path: await file('troop.yml', ''), env })).config)
+      certificateErrors((await loadConfig({ path: await file('troop.yml', ''), env })).config)
     expect(await faults(settings(key, cert))).to.deep.equal([])
     expect(await faults(settings(other, key))).to.deep.equal([
       { property: 'admin_api_ssl_key_path', reason: `${other} is not the key of the certificate in ${cert}` },

@@ -180,7 +180,9 @@ describe('a simulated data plane with a sponsor @slow', () => {
       start(directory)
       run(8000)
       expect(node(3).serves()).to.equal(false)
-      expect(node(3).agent.sponsoredStart?.refusal).to.include('it is missing changes that this node has had')
+      expect(node(3).agent.sponsoredStart?.rejection).to.include(
+        'it is missing changes that this node has had',
+      )
       world.start(otherHost, { name: undefined, isDataPlane: true })
     }))
 

@@ -70,7 +70,9 @@ describe('configuration files on three nodes', () => {
       expect(await ask('plan', fileOf(one))).to.deep.include(unchanged)
     })
     await fc.assert(check, { numRuns: 10 })
-    const audits = Object.values((await client?.ask((asked) => asked.verify({ limitMs: 10_000 }))) ?? {})
+    const audits = Object.values(
+      (await client?.withConnection((asked) => asked.verify({ limitMs: 10_000 }))) ?? {},
+    )
     const wrong = audits.map((audit) => (audit && 'value' in audit ? audit.value.wrong : undefined))
     expect(wrong).to.deep.equal([[], [], []])
   })

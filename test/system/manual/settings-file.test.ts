@@ -78,7 +78,7 @@ describe('guides of the manual on a node with a settings file', () => {
   async function reloadWith(settings: JsonObject): Promise<void> {
     await node.configure(settings)
     const client = (await NodeClient.find(join(node.dir, 'work'))) ?? expect.fail('the node has ended')
-    await client.ask((control) => control.reload())
+    await client.withConnection((control) => control.reload())
   }
 
   /** Leaves one service with a route, and deletes all other entities. */

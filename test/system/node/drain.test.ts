@@ -79,7 +79,7 @@ describe('a node that drains', () => {
     const { outcome } = await openRequest()
     const beganMs = systemClock.monotonic()
     let gaveUpAtMs = beganMs
-    await client.end('quit', 1, (line) => {
+    await client.shutDown('quit', 1, (line) => {
       if (line.includes('still open')) gaveUpAtMs = systemClock.monotonic()
     })
     expect(gaveUpAtMs - beganMs).to.be.above(900)

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { DatastoreAway } from '../../../src/datastore/postgres/errors.ts'
-import { WaitingRoom } from '../../../src/node/listeners/waiting-room.ts'
+import { StartupWait } from '../../../src/node/listeners/startup-wait.ts'
 import type { Config } from '../../../src/settings/config.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { parts } from '../../support/event-log/log.ts'
@@ -8,7 +8,7 @@ import { parts } from '../../support/event-log/log.ts'
 describe('WaitingRoom of a start in the background', () => {
   it('gives each wait ten seconds, however long the steps before it took', async () => {
     const clock = new ManualClock()
-    const room = new WaitingRoom({
+    const room = new StartupWait({
       config: { admin_listen: [], admin_api_listen: [] } as unknown as Config,
       pair: undefined,
       foreground: false,

@@ -27,7 +27,7 @@ export function redirect(location: string, cookies: readonly string[]): Reply {
 /**
  * Returns the secrets of the request's sessions, and removes their cookies, which the service must not get.
  */
-export function takeSecrets({ headers }: PluginRequest, { session_cookie_name: name }: Settings): string[] {
+export function applySecrets({ headers }: PluginRequest, { session_cookie_name: name }: Settings): string[] {
   const fields = headers.all('Cookie')
   const values = cookieValues(fields, name).filter((value) => value.startsWith(valuePrefix))
   if (values.length === 0) return values

@@ -18,7 +18,7 @@ import { Issuers } from '../../kit/openid/issuers.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { AccessTokens, hideToken, tokensOf } from './access-tokens.ts'
 import { admit } from './admission.ts'
-import { type Reply, redirect, takeSecrets } from './cookies.ts'
+import { applySecrets, type Reply, redirect } from './cookies.ts'
 import { Logout } from './logout.ts'
 import { redactReply } from './redaction.ts'
 import { Refresher } from './refresher.ts'
@@ -91,7 +91,7 @@ export class OidcAuthenticator {
   access(request: PluginRequest, settings: Settings, tools: AccessTools): Outcome {
     removeSpoofedHeaders(request.headers, identityHeadersOf(settings))
     const access = { request, settings, tools }
-    const secrets = uses(settings, 'session') ? takeSecrets(request, settings) : undefined
+    const secrets = uses(settings, 'session') ? applySecrets(request, settings) : undefined
     if (settings.skips(request)) return undefined
     const decide = () => (secrets ? this.#withSessions(access, secrets) : this.#withoutSession(access))
     const page = settings.unauthorized_redirect_uri?.[0]

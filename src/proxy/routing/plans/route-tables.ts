@@ -65,7 +65,7 @@ export class RouteTables {
     this.#vaultOptions = vaultOptions
   }
 
-  takeVaultFiles(files: VaultFiles): void {
+  setVaultFiles(files: VaultFiles): void {
     this.#vaultOptions = { ...this.#vaultOptions, files }
     this.#recordChange()
   }

@@ -128,7 +128,7 @@ describe('a data plane that seeks a sponsor', () => {
         if (lack === 'its history') offer.isSameHistory = false
         else sponsor.eventsAfter = async () => ({ events: [] })
         expect(await start.withOwnCopy(ownReceipt)).to.equal(ownReceipt)
-        expect(start.refusal).to.include('has not caught up')
+        expect(start.rejection).to.include('has not caught up')
         expect(start.sponsorName).to.equal(undefined)
       })
 

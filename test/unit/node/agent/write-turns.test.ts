@@ -1,23 +1,23 @@
 import { expect } from 'chai'
 import { yieldToEventLoop } from '../../../../src/base/event-loop.ts'
-import { headStartMs, type Turn, WriteTurns } from '../../../../src/node/agent/write-turns.ts'
+import { headStartMs, WriteSequencer, type WriteTicket } from '../../../../src/node/agent/write-sequencer.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe("the turns of a node's writes", () => {
   let clock: ManualClock
-  let turns: WriteTurns
+  let turns: WriteSequencer
   let steps: string[]
 
   beforeEach(() => {
     clock = new ManualClock()
-    turns = new WriteTurns(clock)
+    turns = new WriteSequencer(clock)
     steps = []
   })
 
   /** Begins a write that lasts until `finish`. */
   function begin(name: string, ...subjects: string[]) {
     const finished = Promise.withResolvers<void>()
-    let turn!: Turn
+    let turn!: WriteTicket
     void turns.run(subjects, (given) => {
       turn = given
       return finished.promise
@@ -43,7 +43,7 @@ describe("the turns of a node's writes", () => {
     const shared = begin('a', 'id', 'name')
     expect(await stepsAfter(begin('b', 'name').runAlone)).to.equal('')
     expect(await stepsAfter(begin('c', 'other').runAlone)).to.equal('c asks, c locks')
-    expect(await stepsAfter(shared.turn.pass)).to.equal('b asks, b locks')
+    expect(await stepsAfter(shared.turn.release)).to.equal('b asks, b locks')
   })
 
   it('let writes queue for connections at once, and give each a head start for its lock', async () => {

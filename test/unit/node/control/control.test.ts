@@ -11,7 +11,7 @@ import { systemRandom } from '../../../../src/base/random.ts'
 import { encodeFrame } from '../../../../src/base/rpc/wire.ts'
 import { type ControlMethods, connectControl, type NodeStatus } from '../../../../src/node/control/control.ts'
 import { type ControlServer, createControlServer } from '../../../../src/node/control/server.ts'
-import { makeToken, readControlAccess, writeControlAccess } from '../../../../src/node/control/token.ts'
+import { generateToken, readControlAccess, writeControlAccess } from '../../../../src/node/control/token.ts'
 import type {
   ClusterPositions,
   ConsistencyReport,
@@ -76,7 +76,7 @@ const audit: ConsistencyReport = {
 }
 
 describe('the control port', () => {
-  const token = makeToken(systemRandom)
+  const token = generateToken(systemRandom)
   let dir: string
   let file: string
   let server: ControlServer
@@ -155,7 +155,7 @@ describe('the control port', () => {
   })
 
   it('rejects a wrong token with the reason', async () => {
-    const wrong = { address: formatAddress(server.address), token: makeToken(systemRandom) }
+    const wrong = { address: formatAddress(server.address), token: generateToken(systemRandom) }
     await writeControlAccess(file, wrong, systemRandom)
     const error = await connectControl(file, systemClock).catch((thrown) => thrown)
     expect(error).to.include({ code: 'control-refused', message: 'the control token is wrong' })

@@ -3,7 +3,7 @@ import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { ReceiptFile } from '../../../../src/catalog/local-copy/receipt-file.ts'
-import { ClaimFile } from '../../../../src/node/host/claim-file.ts'
+import { ClusterMarkerFile } from '../../../../src/node/host/cluster-marker-file.ts'
 import { type WorkingDir, workingDirAt } from '../../../../src/node/host/working-dir.ts'
 import { noKeys } from '../../../support/unguarded.ts'
 
@@ -20,7 +20,7 @@ describe('the claim in a working directory', () => {
   afterEach(() => rm(dir.path, { recursive: true }))
 
   const claimAt = (datastore: string) =>
-    new ClaimFile({ role: 'control_plane', working_dir: dir.path }, datastore, noKeys())
+    new ClusterMarkerFile({ role: 'control_plane', working_dir: dir.path }, datastore, noKeys())
 
   async function writeReceipt(id: string): Promise<void> {
     await mkdir(dir.copyDir)

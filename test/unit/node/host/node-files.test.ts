@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { codeOf } from '../../../../src/base/errors.ts'
 import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
-import { makeToken, readControlAccess, writeControlAccess } from '../../../../src/node/control/token.ts'
+import { generateToken, readControlAccess, writeControlAccess } from '../../../../src/node/control/token.ts'
 import { NodeClient } from '../../../../src/node/host/node-client.ts'
 import { NodeFiles } from '../../../../src/node/host/node-files.ts'
 import { type WorkingDir, workingDirAt } from '../../../../src/node/host/working-dir.ts'
@@ -14,7 +14,7 @@ import { collect } from '../../../support/proxy/gateway.ts'
 import { until } from '../../../support/wait.ts'
 
 describe('the pid file and the control file', () => {
-  const access = { address: '127.0.0.1:1', token: makeToken(systemRandom) }
+  const access = { address: '127.0.0.1:1', token: generateToken(systemRandom) }
   let dir: WorkingDir
   let clock: ManualClock
   let lines: { sentence: string; fields: LogFields }[]

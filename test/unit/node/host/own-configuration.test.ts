@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { bringsConfiguration } from '../../../../src/node/host/own-configuration.ts'
+import { hasOwnConfiguration } from '../../../../src/node/host/own-configuration.ts'
 
 describe('the configuration that a node brings to an empty datastore', () => {
-  const brings = (text: string | undefined) => bringsConfiguration({ apply: [], apply_text: text })
+  const brings = (text: string | undefined) => hasOwnConfiguration({ apply: [], apply_text: text })
 
   it('counts a file with entities', async () => {
     for (const text of [
@@ -18,6 +18,6 @@ describe('the configuration that a node brings to an empty datastore', () => {
     for (const text of [undefined, '', '# later', '\ufeff_format_version: "3.0"\nservices: []\nroutes:\n'])
       expect(await brings(text), text).to.equal(false)
     const apply = [join(import.meta.dirname, 'missing.yml')]
-    expect(await bringsConfiguration({ apply, apply_text: undefined })).to.equal(false)
+    expect(await hasOwnConfiguration({ apply, apply_text: undefined })).to.equal(false)
   })
 })

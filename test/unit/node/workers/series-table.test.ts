@@ -49,7 +49,7 @@ describe('SeriesTable', () => {
       'default',
       'other',
     ])
-    expect(table.summed).equal(2)
+    expect(table.overflowCount).equal(2)
   })
 
   it('sums all labels of a metric that keeps none', () => {

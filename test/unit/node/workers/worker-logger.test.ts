@@ -13,8 +13,8 @@ describe('the logger of a worker', () => {
     try {
       const log = openLog(join(dir, 'log'))
       const logger = workerLogger((line) => {
-        const { level, scope, sentence, fields } = structuredClone(line)
-        log.logger.scope(scope)[level](sentence, fields)
+        const { level, scope, message, fields } = structuredClone(line)
+        log.logger.scope(scope)[level](message, fields)
       }, new LogThreshold('info'))
       class Refused extends TroopError {
         readonly socket = { close() {} }

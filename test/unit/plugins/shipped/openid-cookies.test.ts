@@ -3,9 +3,9 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { AttemptCookies } from '../../../../src/plugins/shipped/openid-connect/attempt-cookies.ts'
 import {
+  applySecrets,
   attemptCookie,
   sessionCookie,
-  takeSecrets,
 } from '../../../../src/plugins/shipped/openid-connect/cookies.ts'
 import { redactReply, redactTokens } from '../../../../src/plugins/shipped/openid-connect/redaction.ts'
 import {
@@ -70,7 +70,7 @@ describe('the session cookie of openid-connect', () => {
     ]
     for (const [sent, ...expected] of cases) {
       const request = withCookies(sent)
-      expect([takeSecrets(request, settingsWith()), request.headers.get('Cookie')]).deep.equal(expected)
+      expect([applySecrets(request, settingsWith()), request.headers.get('Cookie')]).deep.equal(expected)
     }
   })
 })

@@ -1,5 +1,6 @@
-// The file in the working directory that says which cluster the node has found at which database address.
-// By it, cluster/membership/copied-datastore.ts tells a moved database from a copy.
+// The cluster marker file in the working directory, which records the cluster that the node found at a
+// database address. cluster/membership/copied-datastore.ts uses it to distinguish a moved database from a
+// cloned one.
 import type { Keyring } from '../../base/keyring.ts'
 import { systemRandom } from '../../base/random.ts'
 import { readReceipt } from '../../catalog/local-copy/receipt-file.ts'
@@ -19,7 +20,7 @@ import { readName, replaceName, type WorkingDir, workingDirAt } from './working-
 
 type Settings = Pick<Config, 'role' | 'working_dir'>
 
-/** @param datastore  its description */
+/** @param datastore  the datastore's description */
 export function openCopyDetector(
   settings: Settings,
   database: Database,
@@ -30,17 +31,17 @@ export function openCopyDetector(
     ...services,
     identity: new PostgresIdentity(database),
     registry: new PostgresRegistry(database),
-    markers: new ClaimFile(settings, datastore, database.keyring),
+    markers: new ClusterMarkerFile(settings, datastore, database.keyring),
   })
 }
 
-export class ClaimFile implements ClusterMarkerStorage {
+export class ClusterMarkerFile implements ClusterMarkerStorage {
   readonly #settings: Settings
   readonly #dir: WorkingDir
   readonly #address: string
   readonly #keyring: Keyring
 
-  /** @param datastore  its description */
+  /** @param datastore  the datastore's description */
   constructor(settings: Settings, datastore: string, keyring: Keyring) {
     this.#settings = settings
     this.#dir = workingDirAt(settings.working_dir)
@@ -49,8 +50,9 @@ export class ClaimFile implements ClusterMarkerStorage {
   }
 
   /**
-   * A directory from another host name has no claim: a staging machine that was cloned from production may
-   * reach its own database at the same address, such as `localhost`. An unreadable directory has none either.
+   * A directory from another host name has no valid marker: a staging machine that was cloned from production
+   * may reach its own database at the same address, such as `localhost`. An unreadable directory has none
+   * either.
    */
   async read(): Promise<ClusterMarker | undefined> {
     try {

@@ -1,5 +1,5 @@
-// Stands in for a node that waits for Postgres at its start: says why, and answers probes on the ports of the
-// Admin APIs.
+// Handles the time in which a starting node waits for Postgres: reports the reason, decides when to give up,
+// and responds to health probes on the Admin API ports.
 import Koa from 'koa'
 import { AdminServer, openToAll } from '../../admin/listeners/admin-server.ts'
 import { send } from '../../admin/server/reply.ts'
@@ -11,17 +11,17 @@ import type { KeyPair } from '../../plugins/api/plugin.ts'
 import type { Config } from '../../settings/config.ts'
 import type { Delay } from '../agent/startup.ts'
 import type { SystemServices } from '../host/datastore.ts'
-import { withObstacle } from '../host/errors.ts'
+import { withCopyBlocker } from '../host/errors.ts'
 import { tlsPolicyOf } from '../host/network-options.ts'
 import { adminListeners } from './admin-apis.ts'
 
-export interface WaitingRoomOptions {
+export interface StartupWaitOptions {
   readonly config: Config
   /** For HTTPS; undefined without it. */
   readonly pair: KeyPair | undefined
   /** A supervisor runs the node, so it waits without a limit, unless the start is strict. */
   readonly foreground: boolean
-  /** Names the datastore in messages. Default: `Postgres`. */
+  /** The datastore's name in messages. Default: `Postgres`. */
   readonly awaited?: string
   readonly workers: () => Health['workers']
   /** Called once, when the wait begins. */
@@ -31,28 +31,28 @@ export interface WaitingRoomOptions {
 }
 
 /**
- * A person waits for a start in the background. This is enough for a Postgres that was started at the same
- * time.
+ * A user is waiting for a background start to return. This is enough for a Postgres that was started at the
+ * same time.
  */
 const backgroundLimitMs = 10_000
 
 /**
- * Like a wrong password, these do not heal by themselves. So a start that cannot use its copy fails, and says
- * why.
+ * Like a wrong password, these conditions need an operator. So a start that cannot use its local copy fails,
+ * and reports why.
  */
 const finalConditions: ReadonlySet<string> = new Set(['denied', 'read-only', 'full'])
 
-export class WaitingRoom {
-  readonly #options: WaitingRoomOptions
+export class StartupWait {
+  readonly #options: StartupWaitOptions
   readonly #servers = new CleanupStack()
-  /** The first failed attempt of the present wait. The steps before it may have taken any time. */
+  /** When the first attempt of the current wait failed. The steps before it may have taken any time. */
   #sinceMs: number | undefined
   #opened: Promise<void> | undefined
   #reason: string | undefined
-  /** Probes need no token, so they learn no address and no user of Postgres. */
+  /** The reason for probes. They need no token, so it must not include the Postgres address or user. */
   #publicReason: string | undefined
 
-  constructor(options: WaitingRoomOptions) {
+  constructor(options: StartupWaitOptions) {
     this.#options = options
   }
 
@@ -70,26 +70,26 @@ export class WaitingRoom {
    * Records a failed attempt to start.
    * @throws the reason, if the node must not wait any longer
    */
-  async wait({ error, obstacle, isCatchingUp }: Delay): Promise<void> {
+  async wait({ error, blocker, isCatchingUp }: Delay): Promise<void> {
     const { config, foreground, services } = this.#options
     const isLimited = !foreground || config.strict_start
     this.#sinceMs ??= services.clock.monotonic()
     const isOver = isLimited && services.clock.monotonic() - this.#sinceMs >= backgroundLimitMs
-    const needsPerson = error instanceof DatastoreUnusable && finalConditions.has(error.condition)
-    // A control plane sponsors its data planes once it has noticed such a condition itself.
-    const mayGetSponsor = config.role === 'data_plane' && obstacle !== undefined
-    const isFinal = error instanceof LoginRefused || (needsPerson && !mayGetSponsor) || config.strict_start
-    if (isOver || (isFinal && !isCatchingUp)) throw withObstacle(error, obstacle)
-    await this.#announce(error, obstacle)
+    const needsOperator = error instanceof DatastoreUnusable && finalConditions.has(error.condition)
+    // A control plane sponsors its data planes once it has detected such a condition itself.
+    const mayGetSponsor = config.role === 'data_plane' && blocker !== undefined
+    const isFinal = error instanceof LoginRefused || (needsOperator && !mayGetSponsor) || config.strict_start
+    if (isOver || (isFinal && !isCatchingUp)) throw withCopyBlocker(error, blocker)
+    await this.#announce(error, blocker)
   }
 
   /**
-   * Records that Postgres is away or busy during the first load.
-   * @throws the reason, if Postgres is away and the start is strict
+   * Records that Postgres is unreachable or busy during the first load.
+   * @throws the reason, if Postgres is unreachable and the start is strict
    */
-  async waitForLoad(error: unknown, obstacle?: string): Promise<void> {
+  async waitForLoad(error: unknown, blocker?: string): Promise<void> {
     if (this.#options.config.strict_start && !isBusy(error)) throw error
-    await this.#announce(error, obstacle)
+    await this.#announce(error, blocker)
   }
 
   /** Records that a data plane downloads the local copy of its control plane. */
@@ -100,13 +100,13 @@ export class WaitingRoom {
     await this.#opened
   }
 
-  /** Says why the node waits, and answers probes from now on. */
-  async #announce(error: unknown, obstacle?: string): Promise<void> {
+  /** Reports why the node waits, and answers probes from now on. */
+  async #announce(error: unknown, blocker?: string): Promise<void> {
     const { awaited = 'Postgres', onOpen, report, services } = this.#options
-    const failure = withObstacle(error, obstacle)
+    const failure = withCopyBlocker(error, blocker)
     const before = this.#reason
     this.#reason = describeError(failure)
-    this.#publicReason = `the node waits for ${awaited}${obstacle ? `, since ${obstacle}` : ''}`
+    this.#publicReason = `the node waits for ${awaited}${blocker ? `, since ${blocker}` : ''}`
     if (before === this.#reason) return
     this.#opened ??= this.#listen().then(onOpen)
     await this.#opened
@@ -140,7 +140,7 @@ export class WaitingRoom {
     }
     for (const address of adminListeners(config)) {
       const server = this.#servers.use('probes', new AdminServer(setup, pair))
-      // The Admin APIs decide later whether a port in use ends the start.
+      // The Admin APIs decide later whether a port in use prevents startup.
       await server.start(address).catch((error) => {
         logger.debug('probes are not answered', { address, error })
       })

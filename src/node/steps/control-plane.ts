@@ -1,5 +1,5 @@
-// Opens the port of a control plane for data planes. They move to other control planes before this one
-// leaves.
+// Opens the port on which a control plane accepts data planes. At shutdown, they move to other control planes
+// before this node leaves the cluster.
 import assert from 'node:assert/strict'
 import { memoize } from '../../base/memoize.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
@@ -14,15 +14,15 @@ import { entitiesOf } from '../host/plugins.ts'
 import { writerOf } from './database.ts'
 import type { FeatureNode } from './feature.ts'
 
-export async function openCarrier(node: FeatureNode): Promise<void> {
-  const { setup, life, agent, linkCertificates } = node
+export async function openControlPlane(node: FeatureNode): Promise<void> {
+  const { setup, lifecycle, agent, linkCertificates } = node
   const { database, links } = node.datastore
   assert(database && links && linkCertificates, 'a control plane has Postgres and certificates')
   const { clock } = node.services
   const logger = node.services.logger.scope('cluster')
   const listen = setup.config['cluster.data_plane_listen']
   const server = new LinkServer({ listen, trust: linkCertificates.trust, clock, logger })
-  const carrier = new ControlPlane({
+  const controlPlane = new ControlPlane({
     streams: server,
     permits: node.permits,
     calls: createCalls(node, database),
@@ -35,14 +35,17 @@ export async function openCarrier(node: FeatureNode): Promise<void> {
     logger,
   })
   const watch = agent.events.watch({
-    apply: () => carrier.onApplied(),
-    onGap: () => carrier.onApplied(),
+    apply: () => controlPlane.onApplied(),
+    onGap: () => controlPlane.onApplied(),
   })
-  life.resources.defer('positions for data planes', () => watch.end())
-  life.resources
+  lifecycle.resources.defer('positions for data planes', () => watch.end())
+  lifecycle.resources
     .use('certificates of links', linkCertificates)
-    .start({ enforce: (trust) => server.enforce(trust), relink: () => carrier.relink() })
-  node.listeners.add('cluster.data_plane_listen', await life.resources.use('carrier', carrier).start())
+    .start({ enforce: (trust) => server.enforce(trust), relink: () => controlPlane.relink() })
+  node.listeners.add(
+    'cluster.data_plane_listen',
+    await lifecycle.resources.use('carrier', controlPlane).start(),
+  )
 }
 
 function createCalls(node: FeatureNode, database: Database): ControlPlaneCalls {

@@ -1,4 +1,5 @@
-// The room that a worker has for bodies, by its settings, the memory and the file system of `working_dir`.
+// Computes how much memory and disk space a worker may use for bodies, from its settings, the free memory and
+// the file system of `working_dir`.
 
 import { type StatsFs, statfsSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
@@ -16,23 +17,23 @@ const memoryTypes: readonly number[] = [0x01021994, 0x858458f6]
 const shareBytesDefault = 2 ** 30
 
 /** A quarter of the space, within these bounds, stays free for the local copy, logs and embedded Postgres. */
-const keptBytes = { min: 8 * 2 ** 20, max: 2 ** 30 }
+const reservedBytes = { min: 8 * 2 ** 20, max: 2 ** 30 }
 
-/** Files on a tmpfs leave this part of the memory to sockets and to the program's own pages. */
-const keptMemoryPart = 0.2
+/** Files on a tmpfs leave this fraction of the memory to sockets and to the program's own pages. */
+const reservedMemoryFraction = 0.2
 
-export function bodyRoomOf(
+export function bodyCapacityOf(
   config: Pick<PublicConfig, 'working_dir' | 'workers' | 'proxy.body_budget' | 'proxy.body_disk_budget'>,
   readMemory: () => MemoryReading,
 ): Required<Pick<BodyBudgetOptions, 'bytesMax' | 'file' | 'uploadBytesMax' | 'space'>> {
   const { working_dir: folder, workers } = config
-  const { 'proxy.body_budget': bytesMax, 'proxy.body_disk_budget': given } = config
+  const { 'proxy.body_budget': bytesMax, 'proxy.body_disk_budget': diskBudget } = config
   const isMemory = isInMemory(folder)
   const stats = tryStatfs(folder)
   const freeBytes = stats ? freeBytesOf(stats, readMemory) : Number.POSITIVE_INFINITY
   const shareBytes = isMemory
-    ? Math.min(given ?? shareBytesDefault, bytesMax)
-    : (given ?? Math.min(shareBytesDefault, Math.floor(freeBytes / 2 / workers)))
+    ? Math.min(diskBudget ?? shareBytesDefault, bytesMax)
+    : (diskBudget ?? Math.min(shareBytesDefault, Math.floor(freeBytes / 2 / workers)))
   const newFile = () => new BlockFile(() => join(folder, `bodies.${systemRandom.hex(8)}`))
   const rule = spaceRule(
     async () => freeBytesOf(await statfs(folder), readMemory),
@@ -40,32 +41,36 @@ export function bodyRoomOf(
     shareBytes * workers,
   )
   const space = { shareBytes, isMemory, streamableFile: newFile(), admits: rule }
-  const uploadBytesMax = given ?? Number.POSITIVE_INFINITY
+  const uploadBytesMax = diskBudget ?? Number.POSITIVE_INFINITY
   return { bytesMax, uploadBytesMax, file: newFile(), space }
 }
 
 /**
- * Admits bodies by the present free space, which shows the files of all workers.
- * @param sharesBytes  the shares of all workers, which bodies that can stream must leave free
+ * Returns a function that admits bodies to disk based on the current free space, which reflects the files of
+ * all workers.
+ * @param sharesBytes  the sum of all workers' disk shares, which streamable bodies must leave free
  */
 export function spaceRule(
   readFreeBytes: () => Promise<number>,
   startBytes: number,
   sharesBytes: number,
 ): DiskSpace['admits'] {
-  let mostBytes = Number.isFinite(startBytes) ? startBytes : 0
+  let peakFreeBytes = Number.isFinite(startBytes) ? startBytes : 0
   let reading: Promise<number> | undefined
   return async (canStream, heldBytes, bytes) => {
     reading ??= readFreeBytes().finally(() => {
       reading = undefined
     })
     const freeBytes = await reading
-    mostBytes = Math.max(mostBytes, freeBytes)
-    const room = Math.max(0, mostBytes - Math.max(keptBytes.min, Math.min(keptBytes.max, mostBytes / 4)))
-    const reserve = Math.min(room / 5, keptBytes.max)
-    const taken = mostBytes - freeBytes + bytes
-    if (canStream) return taken + Math.min(sharesBytes, mostBytes / 2) <= room - reserve
-    return admits({ limit: room - reserve, reserve }, taken, heldBytes, 0)
+    peakFreeBytes = Math.max(peakFreeBytes, freeBytes)
+    const capacity = Math.max(
+      0,
+      peakFreeBytes - Math.max(reservedBytes.min, Math.min(reservedBytes.max, peakFreeBytes / 4)),
+    )
+    const reserve = Math.min(capacity / 5, reservedBytes.max)
+    const usedBytes = peakFreeBytes - freeBytes + bytes
+    if (canStream) return usedBytes + Math.min(sharesBytes, peakFreeBytes / 2) <= capacity - reserve
+    return admits({ limit: capacity - reserve, reserve }, usedBytes, heldBytes, 0)
   }
 }
 
@@ -87,8 +92,8 @@ function freeBytesOf({ type, blocks, bavail, bsize }: StatsFs, readMemory: () =>
   // Some network file systems report no size.
   if (!memoryTypes.includes(type)) return blocks === 0 ? Number.MAX_SAFE_INTEGER : bavail * bsize
   const reading = readMemory()
-  // A job is ended before a body is rejected, so its memory counts as free.
+  // A job (a child process) is terminated before a body is rejected, so its memory counts as free.
   const memoryBytes =
-    freeMemory(reading) + reading.jobBytes - usableMemory(reading.limitBytes) * keptMemoryPart
+    freeMemory(reading) + reading.jobBytes - usableMemory(reading.limitBytes) * reservedMemoryFraction
   return Math.min(bavail * bsize, memoryBytes)
 }

@@ -1,15 +1,15 @@
-// Whether a node starts, serves or stops, and the effect of a stop in each of these states.
+// A node's lifecycle: whether it is starting, serving or stopping, and the effect of a stop in each state.
 import { CleanupStack } from '../../base/cleanup-stack.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { DrainDelay } from '../host/drain-delay.ts'
 import { StartInterrupted } from '../host/errors.ts'
 
-/** The ways to end a node that serves. */
-export interface Ending {
+/** The ways to stop a node that is serving. */
+export interface ShutdownActions {
   shutDown(how: 'stop' | 'quit'): Promise<void>
-  /** Cuts the requests that a `quit` waits for. */
-  cutRequests(): void
+  /** Aborts the requests that a `quit` waits for. */
+  abortRequests(): void
 }
 
 /** EX_SOFTWARE in sysexits.h: internal error. */
@@ -17,23 +17,24 @@ const failedCode = 70
 /** Time to leave the cluster after an internal error. */
 const failLimitMs = 10_000
 
-export class NodeLife {
+export class NodeLifecycle {
   readonly resources = new CleanupStack()
   readonly drainDelay = new DrainDelay(systemClock)
   readonly startedAtMs = systemClock.monotonic()
   /** Undefined until the log is open. */
   logger: Logger | undefined
-  readonly #ended = Promise.withResolvers<void>()
+  readonly #stopped = Promise.withResolvers<void>()
   readonly #interrupt = new AbortController()
   readonly #interrupted = Promise.withResolvers<never>()
-  #state: { readonly name: 'starting' } | { readonly name: 'serving' | 'stopping'; readonly ending: Ending } =
-    {
-      name: 'starting',
-    }
+  #state:
+    | { readonly name: 'starting' }
+    | { readonly name: 'serving' | 'stopping'; readonly shutdown: ShutdownActions } = {
+    name: 'starting',
+  }
 
   constructor() {
     // Either promise can be rejected before a caller awaits it.
-    this.#ended.promise.catch(() => undefined)
+    this.#stopped.promise.catch(() => undefined)
     this.#interrupted.promise.catch(() => undefined)
   }
 
@@ -43,7 +44,7 @@ export class NodeLife {
 
   /** Rejects if a resource could not be released. */
   get stopped(): Promise<void> {
-    return this.#ended.promise
+    return this.#stopped.promise
   }
 
   /** Aborted by a stop during the start. */
@@ -51,7 +52,7 @@ export class NodeLife {
     return this.#interrupt.signal
   }
 
-  /** @throws {StartInterrupted} as soon as the node is told to stop, although the step may go on */
+  /** @throws {StartInterrupted} as soon as a stop is requested, although the step may continue */
   unlessInterrupted<T>(step: Promise<T>): Promise<T> {
     return Promise.race([step, this.#interrupted.promise])
   }
@@ -64,8 +65,8 @@ export class NodeLife {
   }
 
   /** From now on the node is ready. */
-  begin(ending: Ending): void {
-    this.#state = { name: 'serving', ending }
+  begin(shutdown: ShutdownActions): void {
+    this.#state = { name: 'serving', shutdown }
   }
 
   stop(how: 'stop' | 'quit'): void {
@@ -76,10 +77,10 @@ export class NodeLife {
       this.#interrupt.abort()
     } else if (state.name === 'serving') {
       this.#state = { ...state, name: 'stopping' }
-      state.ending.shutDown(how).then(this.#ended.resolve, this.#ended.reject)
+      state.shutdown.shutDown(how).then(this.#stopped.resolve, this.#stopped.reject)
     } else {
       this.drainDelay.end()
-      if (how === 'stop') state.ending.cutRequests()
+      if (how === 'stop') state.shutdown.abortRequests()
     }
   }
 

@@ -1,7 +1,7 @@
-// Narrows the kernel's buffers of a worker's sockets under memory pressure. The kernel lets each grow to
-// megabytes, and a paused transfer keeps all of that. Narrowing slows a connection down, so it begins with
-// the connections that hold the most, and reaches all of them only once the budget is full, or has
-// no room for the transfers that are under way.
+// Narrows (shrinks) the kernel buffers of a worker's sockets under memory pressure. The kernel lets each
+// buffer grow to megabytes, and a paused transfer keeps all of that. Narrowing slows a connection down, so it
+// begins with the connections that hold the most. It reaches all of them only once the memory budget is full,
+// or cannot fit the transfers in progress.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import {
@@ -12,11 +12,13 @@ import {
 } from '../../base/node-internals/socket-buffers.ts'
 import { type MemoryBudget, sweepMs } from '../../base/threads/memory-budget.ts'
 
-/** Sockets are narrowed if their buffers take this part of the budget, and widened again below the second. */
-const narrowPart = 1 / 10
-const widenPart = 1 / 100
+/**
+ * Sockets are narrowed if their buffers take this fraction of the budget, and widened again below the second.
+ */
+const narrowFraction = 1 / 10
+const widenFraction = 1 / 100
 
-/** The use has to fall this far below the start of pressure, or sockets would change back and forth. */
+/** Memory use has to fall this far below the `moderate` threshold, or sockets would change back and forth. */
 const hysteresisBytes = 8 * 2 ** 20
 
 /** Allows about 50 MB/s within a datacenter, and 1 MB/s at a round-trip time of 50 ms. */
@@ -28,7 +30,7 @@ const bytesPerResponse = 256 * 1024
 /** A socket that has begun to queue data can soon hold this much more, even with a peer's small buffers. */
 const bytesPerQueue = 512 * 1024
 
-export class SocketSqueeze {
+export class SocketBufferLimiter {
   readonly #clock: Clock
   readonly #workers: number
   readonly #awaitedResponses: () => number
@@ -38,7 +40,10 @@ export class SocketSqueeze {
   #queues = new Map<Socket, number>()
   #nextScanAt = 0
 
-  /** @param awaitedResponses  returns this worker's requests that wait for their service */
+  /**
+   * @param awaitedResponses  returns the number of this worker's requests that are waiting for an upstream
+   *   response
+   */
   constructor(clock: Clock, workers: number, awaitedResponses: () => number) {
     this.#clock = clock
     this.#workers = workers
@@ -46,21 +51,21 @@ export class SocketSqueeze {
   }
 
   /** Call it after each measurement. */
-  follow({
+  update({
     usedBytes,
     use,
     thresholds,
     sockets,
   }: Pick<MemoryBudget, 'usedBytes' | 'use' | 'thresholds' | 'sockets'>): void {
     const isActive = this.#scope !== 'none'
-    const isLargePart = use.socketBytes > thresholds.high * (isActive ? widenPart : narrowPart)
+    const isLargePart = use.socketBytes > thresholds.high * (isActive ? widenFraction : narrowFraction)
     if (isLargePart) this.#scan(sockets)
     else this.#queues.clear()
     // The other workers have about as many transfers as this one.
-    const comingBytes =
+    const expectedBytes =
       (this.#awaitedResponses() * bytesPerResponse + this.#queues.size * bytesPerQueue) * this.#workers
     if (!isLargePart) this.#widen(sockets)
-    else if (usedBytes + comingBytes > thresholds.high) this.#narrowAll(sockets)
+    else if (usedBytes + expectedBytes > thresholds.high) this.#narrowAll(sockets)
     else if (usedBytes <= thresholds.moderate - (isActive ? hysteresisBytes : 0)) this.#widen(sockets)
     else this.#narrowLargest((thresholds.high - usedBytes) / Math.max(sockets.size, use.transfers))
   }
@@ -83,7 +88,7 @@ export class SocketSqueeze {
     for (const socket of sockets) this.#narrow(socket)
   }
 
-  /** @param shareBytes  each connection's share of the room that is left */
+  /** @param shareBytes  each connection's share of the free memory */
   #narrowLargest(shareBytes: number): void {
     this.#scope = 'largest'
     for (const [socket, bytes] of this.#queues) if (bytes > shareBytes) this.#narrow(socket)
