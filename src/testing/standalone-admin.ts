@@ -16,7 +16,7 @@ import type { ActivitySource } from '../features/activity/routes.ts'
 import { activityRoutes } from '../features/activity/routes.ts'
 import { clusteringRoutes } from '../features/data-planes/routes.ts'
 import { explainRoute } from '../features/explain/routes.ts'
-import { PluginHosts, pluginAnswers } from '../features/plugins/plugin-hosts.ts'
+import { PluginHosts, pluginHandlers } from '../features/plugins/plugin-hosts.ts'
 import { refusalsRoute } from '../features/requests/routes.ts'
 import type { TargetHealthSource } from '../features/target-health/routes.ts'
 import { upstreamHealthRoutes } from '../features/target-health/routes.ts'
@@ -92,7 +92,7 @@ export function standalonePluginRoutes(
   const name = 'gw-1'
   const replyTo = async (method: string, params: unknown) => {
     try {
-      return { value: await pluginAnswers(hosts)[method]?.(params) }
+      return { value: await pluginHandlers(hosts)[method]?.(params) }
     } catch (error) {
       return { error: describeError(error) }
     }

@@ -11,7 +11,12 @@ import { ImportRefused, KongNotFound } from '../../features/kong-import/errors.t
 import { compareWithKong } from '../../features/kong-import/kong-changes.ts'
 import type { Inventory } from '../../features/kong-import/kong-reader.ts'
 import { withKongSnapshot } from '../../features/kong-import/kong-snapshot.ts'
-import { readKong, requireWhole, type Transfer, transferKong } from '../../features/kong-import/transfer.ts'
+import {
+  readKong,
+  requireNoErrors,
+  type Transfer,
+  transferKong,
+} from '../../features/kong-import/transfer.ts'
 import { openPostgres } from '../../node/host/datastore.ts'
 import { loadConfiguredPlugins } from '../../node/host/plugins.ts'
 import type { LoadedConfig } from '../../settings/config.ts'
@@ -37,7 +42,7 @@ export async function planImport(request: ImportRequest): Promise<Inventory> {
   const inventory = await readKong(transfer)
   printCounts(request.printer, inventory)
   await warnOfEarlierImports(transfer, request.printer)
-  requireWhole(inventory)
+  requireNoErrors(inventory)
   return inventory
 }
 

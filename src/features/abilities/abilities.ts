@@ -1,5 +1,5 @@
-// Names the nodes that have a row and cannot run it: in plans, in the responses to writes, and in
-// `troop status`.
+// Reports the nodes that cannot run a stored entity, for example because they lack its plugin: in plans, in
+// the responses to writes, and in `troop status`.
 
 import { z } from 'zod'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -12,9 +12,9 @@ import { databaseOf } from '../../node/steps/node-datastore.ts'
 import type { DegradedNode } from '../../reports/node-reports.ts'
 import { findDegradedNodes, nodeLoad } from '../../reports/node-reports.ts'
 import { servesTraffic } from '../../settings/roles.ts'
-import { announcementOf, ClusterAbilities, referenceAnswers } from './cluster-abilities.ts'
+import { announcementOf, ClusterAbilities, referenceHandlers } from './cluster-abilities.ts'
 
-const loadQuestion = new QueryDefinition('report', z.undefined(), z.object({ load: nodeLoad }))
+const loadQuery = new QueryDefinition('report', z.undefined(), z.object({ load: nodeLoad }))
 
 export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, datastore, vaultSources }) => {
   const announce = () => cluster.announcer.announce(announcementOf(setup))
@@ -26,9 +26,9 @@ export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, da
       plugins: () => setup.plugins,
       answerLimitMs: () => replyLimits(setup.config['cluster.ack_timeout']).warningMs,
     }),
-    answers: servesTraffic(setup.config) ? referenceAnswers(storedVaults, vaultSources) : {},
+    answers: servesTraffic(setup.config) ? referenceHandlers(storedVaults, vaultSources) : {},
     async compare() {
-      const unableNodes = await findOthersUnable(cluster)
+      const unableNodes = await findUnableNodes(cluster)
       return unableNodes.length > 0 ? { unableNodes } : {}
     },
     start: announce,
@@ -36,8 +36,8 @@ export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, da
   }
 })
 
-async function findOthersUnable(cluster: Cluster): Promise<DegradedNode[]> {
-  const reports = await loadQuestion.queryAll(cluster, undefined, {
+async function findUnableNodes(cluster: Cluster): Promise<DegradedNode[]> {
+  const reports = await loadQuery.queryAll(cluster, undefined, {
     limitMs: statusLimitMs,
     isReport: true,
     only: ({ name }) => name !== cluster.name,

@@ -1,5 +1,5 @@
-// Finds the nodes that cannot run a row. Their plugins come from their announcements. The values of vaults
-// change without notice, so the nodes are asked for these.
+// Finds the nodes that cannot run an entity. Each node announces its plugins. Vault values change without
+// notice, so the nodes are queried for those.
 import { z } from 'zod'
 import type { Row } from '../../base/json.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -27,7 +27,7 @@ import type { Config } from '../../settings/config.ts'
 import { servesTraffic } from '../../settings/roles.ts'
 
 export interface ClusterAbilitiesDeps {
-  readonly cluster: Pick<Cluster, 'ask'>
+  readonly cluster: Pick<Cluster, 'queryAll'>
   readonly readProxying: () => Promise<readonly ProxyingNode[]>
   /** Returns this node's plugins. */
   readonly plugins: () => readonly Plugin[]
@@ -36,19 +36,19 @@ export interface ClusterAbilitiesDeps {
 
 const references = z.array(z.string())
 const vaultRows = z.array(z.looseObject({})).readonly()
-/** A node without a proxy does not know this question. */
-const question = new QueryDefinition(
+/** A node without a proxy does not support this query. */
+const unresolvedReferencesQuery = new QueryDefinition(
   'unresolved-references',
   z.object({ references, vaults: vaultRows }),
   references,
 )
 
-/** A node answers with the plugins of its servers that are down. */
-export const downPluginsQuestion = new QueryDefinition('down-plugins', z.object({}), z.array(z.string()))
+/** A node replies with the plugins whose plugin server is down. */
+export const downPluginsQuery = new QueryDefinition('down-plugins', z.object({}), z.array(z.string()))
 
-/** Further references of a plan are not checked, so that the question fits into a frame. */
+/** Further references of a plan are not checked, so that the query fits into one mesh frame. */
 const referencesMax = 1000
-/** This many names leave room for the rest of a warning in its header. */
+/** This many names leave space for the rest of a warning in its response header. */
 const namedMax = 3
 
 export class ClusterAbilities implements NodeAbilities {
@@ -59,35 +59,37 @@ export class ClusterAbilities implements NodeAbilities {
   }
 
   async findUnmet(needs: RowNeeds): Promise<UnmetNeed[]> {
-    const own = customNames(this.#deps.plugins())
+    const customPlugins = customNames(this.#deps.plugins())
     const [nodes, unresolved, down] = await Promise.all([
-      mayBeCustom(needs, own).length > 0 ? this.#deps.readProxying() : [],
-      needs.references.length > 0 ? this.#askForReferences(needs) : [],
-      this.#askForServers(needs),
+      mayBeCustom(needs, customPlugins).length > 0 ? this.#deps.readProxying() : [],
+      needs.references.length > 0 ? this.#queryReferences(needs) : [],
+      this.#queryDownServers(needs),
     ])
-    return [...findLacking(needs, nodes, own), ...unresolved, ...down]
+    return [...findLacking(needs, nodes, customPlugins), ...unresolved, ...down]
   }
 
   async pluginCheckOptions({ name: table }: Table) {
     const hasPlugins = table === gatewayTables.plugins.name || table === apiPlugin.name
     // A node writes only plugins that it has itself.
-    const own = hasPlugins ? customNames(this.#deps.plugins()) : []
-    if (own.length === 0) return {}
+    const customPlugins = hasPlugins ? customNames(this.#deps.plugins()) : []
+    if (customPlugins.length === 0) return {}
     const nodes = await this.#deps.readProxying()
     return {
       beforeCommit(rows: readonly WrittenRow[]) {
-        const unmet = findLacking(needsOf(rows, table), nodes, own)
-        const refused = unmet.find(({ code }) => code === 'plugin-unavailable')
-        if (refused) throw new PluginUnavailable(refused.message)
+        const unmet = findLacking(needsOf(rows, table), nodes, customPlugins)
+        const unavailable = unmet.find(({ code }) => code === 'plugin-unavailable')
+        if (unavailable) throw new PluginUnavailable(unavailable.message)
       },
     }
   }
 
-  async #askForServers(needs: RowNeeds): Promise<UnmetNeed[]> {
-    const served = this.#deps.plugins().filter((one) => serverOf(one) && needs.plugins.includes(one.name))
+  async #queryDownServers(needs: RowNeeds): Promise<UnmetNeed[]> {
+    const served = this.#deps
+      .plugins()
+      .filter((plugin) => serverOf(plugin) && needs.plugins.includes(plugin.name))
     if (served.length === 0) return []
     const options = { isReport: true, limitMs: this.#deps.answerLimitMs() }
-    const replies = await downPluginsQuestion.queryAll(this.#deps.cluster, {}, options)
+    const replies = await downPluginsQuery.queryAll(this.#deps.cluster, {}, options)
     return served.flatMap(({ name: plugin }) => {
       const nodes = [...replies].filter(([, down]) => down?.includes(plugin)).map(([name]) => ({ name }))
       if (nodes.length === 0) return []
@@ -100,13 +102,13 @@ export class ClusterAbilities implements NodeAbilities {
     })
   }
 
-  async #askForReferences(needs: RowNeeds): Promise<UnmetNeed[]> {
-    const asked = { references: needs.references.slice(0, referencesMax), vaults: needs.vaults }
+  async #queryReferences(needs: RowNeeds): Promise<UnmetNeed[]> {
+    const params = { references: needs.references.slice(0, referencesMax), vaults: needs.vaults }
     const options = { isReport: true, limitMs: this.#deps.answerLimitMs() }
-    const replies = await question.queryAll(this.#deps.cluster, asked, options)
-    const answers = [...replies].map(([name, unresolved]) => ({ name, unresolved: new Set(unresolved) }))
-    return asked.references.flatMap((reference) => {
-      const lacking = answers.filter(({ unresolved }) => unresolved.has(reference))
+    const replies = await unresolvedReferencesQuery.queryAll(this.#deps.cluster, params, options)
+    const nodeResults = [...replies].map(([name, unresolved]) => ({ name, unresolved: new Set(unresolved) }))
+    return params.references.flatMap((reference) => {
+      const lacking = nodeResults.filter(({ unresolved }) => unresolved.has(reference))
       if (lacking.length === 0) return []
       const message = `${reference} has no value on ${listNames(lacking)}`
       return { code: 'reference-unresolved', message, hint: 'provide the variable or file on every node' }
@@ -114,51 +116,62 @@ export class ClusterAbilities implements NodeAbilities {
   }
 }
 
-/** Shipped plugins are left out: a row of one is refused while a node is too old to have it. */
+/**
+ * Built-in plugins are omitted, since an entity that uses one is rejected while a node is too old to have it.
+ */
 export function announcementOf(setup: { config: Config; plugins: readonly Plugin[] }): Announcement {
   return { proxies: servesTraffic(setup.config), plugins: customNames(setup.plugins) }
 }
 
-export function referenceAnswers(
+export function referenceHandlers(
   storedVaults: () => readonly Row[],
   sources: () => VaultSources,
 ): QueryHandlers {
-  return question.handleWith((asked) => {
-    const vaults = [...(asked.vaults as Row[]), ...storedVaults()]
+  return unresolvedReferencesQuery.handleWith((params) => {
+    const vaults = [...(params.vaults as Row[]), ...storedVaults()]
     const findVault = (prefix: string) => vaults.find((vault) => vault.prefix === prefix)
-    return asked.references.filter((one) => !readReference(one, findVault, process.env, sources()).value)
+    return params.references.filter(
+      (plugin) => !readReference(plugin, findVault, process.env, sources()).value,
+    )
   })
 }
 
-/** @param own  the names of this node's custom plugins */
-function findLacking(needs: RowNeeds, nodes: readonly ProxyingNode[], own: readonly string[]): UnmetNeed[] {
-  return mayBeCustom(needs, own).flatMap((plugin) => {
-    const isShipped = findShipped(needs, plugin) !== undefined
-    const isReplaced = own.includes(plugin) || nodes.some(({ plugins }) => plugins?.includes(plugin))
-    if (isShipped && !isReplaced) return []
+/** @param customPlugins  the names of this node's custom plugins */
+function findLacking(
+  needs: RowNeeds,
+  nodes: readonly ProxyingNode[],
+  customPlugins: readonly string[],
+): UnmetNeed[] {
+  return mayBeCustom(needs, customPlugins).flatMap((plugin) => {
+    const isBuiltIn = findBuiltIn(needs, plugin) !== undefined
+    const isReplaced =
+      customPlugins.includes(plugin) || nodes.some(({ plugins }) => plugins?.includes(plugin))
+    if (isBuiltIn && !isReplaced) return []
     const lacking = nodes.filter(({ plugins }) => plugins && !plugins.includes(plugin))
     if (lacking.length === 0) return []
     const isAll = lacking.length === nodes.length
     const share = isAll ? 'all proxy nodes' : `${lacking.length} of ${nodes.length} proxy nodes`
-    const effect = isShipped
+    const effect = isBuiltIn
       ? 'get 503 there, or use the built-in plugin if the fields match its schema,'
       : 'get 503 there'
     return {
       code: isAll ? 'plugin-unavailable' : 'plugin-lacking',
-      message: `the ${isShipped ? 'custom ' : ''}plugin ${plugin} is missing on ${share}: ${listNames(lacking)}`,
+      message: `the ${isBuiltIn ? 'custom ' : ''}plugin ${plugin} is missing on ${share}: ${listNames(lacking)}`,
       hint: `its requests ${effect} until you add it to custom_plugins and reload`,
     }
   })
 }
 
-function mayBeCustom(needs: RowNeeds, own: readonly string[]): string[] {
+function mayBeCustom(needs: RowNeeds, customPlugins: readonly string[]): string[] {
   return needs.plugins.filter((name) => {
-    const shipped = findShipped(needs, name)
-    return !shipped || isReplaceable(shipped) || (needs.table !== apiPlugin.name && own.includes(name))
+    const builtIn = findBuiltIn(needs, name)
+    return (
+      !builtIn || isReplaceable(builtIn) || (needs.table !== apiPlugin.name && customPlugins.includes(name))
+    )
   })
 }
 
-function findShipped({ table }: RowNeeds, name: string): Plugin | undefined {
+function findBuiltIn({ table }: RowNeeds, name: string): Plugin | undefined {
   return (table === apiPlugin.name ? kong08Plugins : gatewayPlugins).find((plugin) => plugin.name === name)
 }
 

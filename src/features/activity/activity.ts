@@ -13,34 +13,35 @@ import { problemsMax } from '../../reports/row-problem.ts'
 import { servesTraffic } from '../../settings/roles.ts'
 import { ClusterActivity } from './cluster-activity.ts'
 import type { ActivityReply } from './node-activity.ts'
-import { activityAnswers, NodeActivity } from './node-activity.ts'
+import { activityHandlers, NodeActivity } from './node-activity.ts'
 import { activityRoutes } from './routes.ts'
 
 export const activity = defineFeature((node) => {
   const { setup, services, lifecycle, agent, datastore } = node
-  /** Undefined while the node starts; it then counts as not answering. */
-  let own: NodeActivity | undefined
+  /** Undefined while the node starts; it then counts as not responding. */
+  let nodeActivity: NodeActivity | undefined
   const view = new ClusterActivity({
     cluster: agent.cluster,
     transactions: (request) => readTransactions(databaseOf(datastore), request),
-    upstreams: () => (own && servesTraffic(setup.config) ? own.upstreams() : storedUpstreams(agent.catalog)),
+    upstreams: () =>
+      nodeActivity && servesTraffic(setup.config) ? nodeActivity.upstreams() : storedUpstreams(agent.catalog),
     clock: services.clock,
   })
   const routes = ({ redaction }: Pick<RouteContext, 'redaction'>) => reserved(activityRoutes(view, redaction))
   return {
     view,
-    load: () => own?.load(),
-    answers: activityAnswers(() => own),
+    load: () => nodeActivity?.load(),
+    answers: activityHandlers(() => nodeActivity),
     routes,
     kong08Routes: routes,
     start() {
-      own = lifecycle.resources.use('activity', createOwn(node))
-      own.start()
+      nodeActivity = lifecycle.resources.use('activity', createNodeActivity(node))
+      nodeActivity.start()
     },
   }
 })
 
-function createOwn(node: FeatureNode): NodeActivity {
+function createNodeActivity(node: FeatureNode): NodeActivity {
   const { agent, workers, upstreams, features, listeners, setup, services } = node
   const { cluster } = agent
   return new NodeActivity({
@@ -57,7 +58,7 @@ function createOwn(node: FeatureNode): NodeActivity {
   })
 }
 
-/** Returns the upstreams without any verdicts, which the other nodes add. */
+/** Returns the upstreams without health results, which the other nodes add. */
 function storedUpstreams(catalog: AgentCatalog): ActivityReply<'upstreams'> {
   const targets = Map.groupBy(catalog.rows(gatewayTables.targets), ({ upstream }) => upstream)
   return catalog.rows(gatewayTables.upstreams).map(({ id, name }) => ({

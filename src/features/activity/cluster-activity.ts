@@ -1,4 +1,4 @@
-// Asks all nodes about their activity, and merges the replies for the Admin API.
+// Queries all nodes for their activity, and merges the replies for the Admin API.
 
 import {
   searchedColumns,
@@ -32,18 +32,18 @@ import { describeProblem } from '../../reports/row-problem.ts'
 import { errorShareMax, forEachVariant } from '../../reports/traffic-terms.ts'
 import {
   type ActivityMethod,
-  type ActivityQuestion,
+  type ActivityParams,
   type ActivityReply,
-  activityQuestion,
+  activityQuery,
   noProxy,
 } from './node-activity.ts'
 import { responsesOfNode } from './node-responses.ts'
 import { minuteMs, type RecentCounts, recentMinutes } from './traffic-samples.ts'
 
 export interface ClusterActivityDeps {
-  readonly cluster: Pick<Cluster, 'name' | 'members' | 'watchMembers' | 'positions' | 'ask'>
+  readonly cluster: Pick<Cluster, 'name' | 'members' | 'watchMembers' | 'positions' | 'queryAll'>
   readonly transactions: (request: TransactionRequest) => Promise<TransactionPage>
-  /** Those of this node. */
+  /** Returns this node's upstreams. */
   readonly upstreams: () => ActivityReply<'upstreams'>
   readonly clock: Clock
 }
@@ -53,7 +53,7 @@ interface ChangePage extends UnansweredNodes, Pick<TransactionPage, 'before'> {
 }
 
 interface Replies<Reply> extends UnansweredNodes {
-  /** This node's comes first. */
+  /** This node's reply comes first. */
   readonly replies: readonly (readonly [node: string, reply: Reply])[]
 }
 
@@ -107,17 +107,20 @@ export class ClusterActivity implements ActivityView {
   /** @throws {DatastoreAway} */
   async changes(request: TransactionRequest): Promise<ChangePage> {
     const { transactions, before } = await this.#deps.transactions(request)
-    const { replies, unanswered } = await this.#ask('arrivals')
-    const data = transactions.map((transaction) => ({ ...transaction, ...timesOf(transaction, replies) }))
+    const { replies, unanswered } = await this.#queryAll('arrivals')
+    const data = transactions.map((transaction) => ({
+      ...transaction,
+      ...applyTimesOf(transaction, replies),
+    }))
     return { data, before, unanswered }
   }
 
-  /** @param route  its id; undefined for all requests */
+  /** @param route  the route's id; undefined for all requests */
   async traffic(route: string | undefined): Promise<Traffic> {
-    const { replies, unanswered } = await this.#ask('traffic', route === undefined ? {} : { id: route })
+    const { replies, unanswered } = await this.#queryAll('traffic', route === undefined ? {} : { id: route })
     const all = replies.map(([, reply]) => reply)
     const bounds = route === undefined ? latencyBoundsMs : routeBoundsMs
-    const split = all.flatMap(({ variants }) => variants ?? [])
+    const variantCounts = all.flatMap(({ variants }) => variants ?? [])
     const byMinute = Map.groupBy(
       all.flatMap(({ minutes }) => minutes),
       ({ at }) => at,
@@ -135,17 +138,20 @@ export class ClusterActivity implements ActivityView {
     return {
       minutes: minutes.sort((one, other) => one.at - other.at),
       recent,
-      // The gateway's histogram lacks refused requests and has open ones, so its p99 can exceed the total.
+      // The gateway's histogram excludes rejected requests and includes open ones, so its p99 can exceed the
+      // total.
       gateway_p99_ms: gatewayMs && recent.p99_ms && Math.min(gatewayMs, recent.p99_ms),
-      ...(split.length > 0 && {
-        variants: forEachVariant((variant) => figuresOf(sumCounts(split.map((one) => one[variant])), bounds)),
+      ...(variantCounts.length > 0 && {
+        variants: forEachVariant((variant) =>
+          figuresOf(sumCounts(variantCounts.map((one) => one[variant])), bounds),
+        ),
       }),
       unanswered,
     }
   }
 
   async routeTraffic(): Promise<RouteTrafficList> {
-    const { replies, unanswered } = await this.#ask('route-traffic')
+    const { replies, unanswered } = await this.#queryAll('route-traffic')
     const byRoute = Map.groupBy(
       replies.flatMap(([, routes]) => routes),
       ({ id }) => id,
@@ -157,7 +163,7 @@ export class ClusterActivity implements ActivityView {
   /** @param sinceMs  undefined for the last 5 minutes */
   async responses(sinceMs: number | undefined, openMs: number | undefined): Promise<ResponseList> {
     const since = sinceMs ?? this.#deps.clock.now() - (recentMinutes - 1) * minuteMs
-    const { replies, unanswered } = await this.#ask('responses', {
+    const { replies, unanswered } = await this.#queryAll('responses', {
       sinceMs: since,
       ...(openMs !== undefined && { openMs }),
     })
@@ -166,7 +172,7 @@ export class ClusterActivity implements ActivityView {
   }
 
   async problems(): Promise<ProblemList> {
-    const { replies, unanswered } = await this.#ask('problems')
+    const { replies, unanswered } = await this.#queryAll('problems')
     const merged = new Map<string, ProblemList['data'][number]>()
     for (const [node, problems] of replies) {
       for (const problem of problems) {
@@ -178,7 +184,7 @@ export class ClusterActivity implements ActivityView {
   }
 
   async upstreams(): Promise<UpstreamList> {
-    const { replies, unanswered } = await this.#ask('upstreams')
+    const { replies, unanswered } = await this.#queryAll('upstreams')
     const views = Map.groupBy(
       replies.flatMap(([, upstreams]) => upstreams),
       ({ id }) => id,
@@ -191,9 +197,9 @@ export class ClusterActivity implements ActivityView {
     return { data, unanswered }
   }
 
-  /** @param upstream  its id */
+  /** @param upstream  the upstream's id */
   async targets(upstream: string): Promise<TargetList> {
-    const { replies, unanswered } = await this.#ask('targets', { id: upstream })
+    const { replies, unanswered } = await this.#queryAll('targets', { id: upstream })
     const views = replies.flatMap(([node, addresses]) => (addresses === noProxy ? [] : { node, addresses }))
     const all = views.flatMap(({ node, addresses }) => addresses.map((address) => ({ ...address, node })))
     const data = [...Map.groupBy(all, ({ target, address }) => `${target} ${address}`).values()].map(
@@ -202,16 +208,14 @@ export class ClusterActivity implements ActivityView {
     return { data, nodes: views.length, unanswered }
   }
 
-  async #ask<Method extends ActivityMethod>(
+  async #queryAll<Method extends ActivityMethod>(
     method: Method,
-    question: ActivityQuestion = {},
+    params: ActivityParams = {},
   ): Promise<Replies<ActivityReply<Method>>> {
     const { cluster } = this.#deps
     const replies: [string, ActivityReply<Method>][] = []
     const unanswered: string[] = []
-    for (const [node, parsed] of await activityQuestion(method).queryAll(cluster, question, {
-      isReport: true,
-    })) {
+    for (const [node, parsed] of await activityQuery(method).queryAll(cluster, params, { isReport: true })) {
       if (!parsed) unanswered.push(node)
       else replies[node === cluster.name ? 'unshift' : 'push']([node, parsed as ActivityReply<Method>])
     }
@@ -229,17 +233,18 @@ export class ClusterActivity implements ActivityView {
 }
 
 /**
- * A node's own time counts. The writer's time of its acknowledgement stands in for a node that has lost it.
+ * Returns the node that wrote a transaction, and how long each node took to apply it. A node's own record has
+ * priority. If it has lost that, the time at which the writer got its acknowledgement is used.
  */
-function timesOf({ position, event }: Transaction, replies: Replies<readonly Arrival[]>['replies']) {
-  const own = replies.flatMap(([node, arrivals]) => {
+function applyTimesOf({ position, event }: Transaction, replies: Replies<readonly Arrival[]>['replies']) {
+  const nodeArrivals = replies.flatMap(([node, arrivals]) => {
     const found = arrivals.find((arrival) => arrival.after < position && position <= arrival.position)
     return found ? [{ node, ...found }] : []
   })
-  const written = own.find((arrival) => arrival.position === position && arrival.acknowledged)
+  const written = nodeArrivals.find((arrival) => arrival.position === position && arrival.acknowledged)
   const times = [
     ...Object.entries(written?.acknowledged ?? {}),
-    ...own.map(({ node, at }) => [node, at] as const),
+    ...nodeArrivals.map(({ node, at }) => [node, at] as const),
   ]
   const nodes = Object.fromEntries(times.map(([node, at]) => [node, Math.max(0, Math.round(at - event.at))]))
   return { writer: written?.node ?? null, nodes }
@@ -247,7 +252,7 @@ function timesOf({ position, event }: Transaction, replies: Replies<readonly Arr
 
 type AddressView = Exclude<ActivityReply<'targets'>, typeof noProxy>[number] & { readonly node: string }
 
-/** @param views  of one address, by each node that has it */
+/** @param views  the state of one address, as seen by each node that has it */
 function mergeViews(views: readonly AddressView[]): TargetState {
   const unhealthy = views.filter(({ isHealthy }) => !isHealthy)
   const { id, target, address, weight, since, outages } = (unhealthy[0] ?? views[0]) as AddressView

@@ -1,4 +1,4 @@
-// This node's answers when another one asks about its traffic, changes and targets.
+// This node's replies to queries from other nodes about its traffic, changes and targets.
 
 import { z } from 'zod'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -26,7 +26,7 @@ import {
   TrafficSamples,
 } from './traffic-samples.ts'
 
-/** The reply about targets of a node that takes no traffic, and so does not check them. */
+/** The reply to `targets` from a node that serves no traffic, and so does not check their health. */
 export const noProxy = 'no-proxy'
 
 /**
@@ -70,15 +70,15 @@ export const activityReplies = {
 export type ActivityMethod = keyof typeof activityReplies
 export type ActivityReply<Method extends ActivityMethod> = z.infer<(typeof activityReplies)[Method]>
 
-const question = z.object({
-  /** Names a route or an upstream. */
+const activityParams = z.object({
+  /** The id of a route or an upstream. */
   id: z.string().exactOptional(),
   /** The start of the period in which responses are counted. */
   sinceMs: z.number().exactOptional(),
   /** Older open requests do not count. It is an age, since the clocks of nodes can differ. */
   openMs: z.number().exactOptional(),
 })
-export type ActivityQuestion = z.infer<typeof question>
+export type ActivityParams = z.infer<typeof activityParams>
 
 export interface NodeActivityDeps {
   readonly workers: Pick<WorkerPool, 'counters' | 'count' | 'collect'>
@@ -90,14 +90,14 @@ export interface NodeActivityDeps {
   readonly clock: Clock
 }
 
-export function activityQuestion<Method extends ActivityMethod>(method: Method) {
-  return new QueryDefinition(method, question, activityReplies[method])
+export function activityQuery<Method extends ActivityMethod>(method: Method) {
+  return new QueryDefinition(method, activityParams, activityReplies[method])
 }
 
-export function activityAnswers(activity: () => NodeActivity | undefined): QueryHandlers {
+export function activityHandlers(activity: () => NodeActivity | undefined): QueryHandlers {
   const methods = Object.keys(activityReplies) as ActivityMethod[]
   return Object.fromEntries(
-    methods.map((method) => [method, (params) => activity()?.answer(method, params) ?? null]),
+    methods.map((method) => [method, (params) => activity()?.handleQuery(method, params) ?? null]),
   )
 }
 
@@ -124,7 +124,7 @@ export class NodeActivity {
     this.#timer?.cancel()
   }
 
-  /** Asks no worker, so a hanging one does not delay it. */
+  /** Does not call the workers, so a hanging worker does not delay it. */
   load(): NodeLoad {
     const { workers, addresses, problems, takesTraffic, clock } = this.#deps
     this.#samples.update(clock.now(), this.#totals())
@@ -134,15 +134,15 @@ export class NodeActivity {
     return rows && takesTraffic ? { ...load, closed: { rows, missingPlugins } } : load
   }
 
-  async answer(method: ActivityMethod, params: unknown): Promise<ActivityReply<ActivityMethod>> {
-    const { id, sinceMs = 0, openMs } = question.parse(params)
+  async handleQuery(method: ActivityMethod, params: unknown): Promise<ActivityReply<ActivityMethod>> {
+    const { id, sinceMs = 0, openMs } = activityParams.parse(params)
     if (method === 'arrivals') return this.#deps.arrivals()
     if (method === 'problems') return this.#deps.problems()
     const openSinceMs = openMs === undefined ? sinceMs : this.#deps.clock.now() - openMs
     const open = await this.#collect(method === 'responses' ? openSinceMs : undefined)
     switch (method) {
       case 'upstreams':
-        // All of 10,000 upstreams would exceed a frame.
+        // A list of all 10,000 upstreams would exceed a mesh frame.
         return this.upstreams().filter(({ unhealthy, failing }) => unhealthy.length + failing.length > 0)
       case 'targets':
         return this.#deps.takesTraffic ? this.#targets(id ?? '') : noProxy
@@ -175,7 +175,7 @@ export class NodeActivity {
   }
 
   /**
-   * The part of a worker that does not respond is added once it continues.
+   * Collects the workers' counts. Those of an unresponsive worker are added once it resumes.
    * @returns  the open requests that came after `openSinceMs`, if that is given
    */
   async #collect(openSinceMs?: number): Promise<OpenCounts[]> {

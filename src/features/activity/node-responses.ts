@@ -8,7 +8,7 @@ import type { ActivityReply } from './node-activity.ts'
 
 export function responsesOfNode(reply: ActivityReply<'responses'>): Responses {
   const { seconds, all, unrouted, routes, variants, diverted = [], open = [] } = reply
-  const openAt = (variant: Variant) => open.filter((one) => one.variant === variant)
+  const openAt = (variant: Variant) => open.filter((counts) => counts.variant === variant)
   return {
     seconds,
     all: responsesOf(all),

@@ -1,4 +1,5 @@
-// What all nodes are doing, asked by the one that answers: their changes, traffic and targets.
+// Admin API routes for the changes, traffic and targets of all nodes. The node that handles the request
+// queries the others.
 
 import type { RouterContext } from '@koa/router'
 import type { z } from 'zod'
@@ -121,7 +122,7 @@ interface Report<Body> {
   readonly parameters?: readonly Parameter[]
   readonly schema: z.ZodType<Body>
   /** Error responses of this report, besides 400 and 503. */
-  readonly refusals?: AdminOperation['responses']
+  readonly errorResponses?: AdminOperation['responses']
   read(parameters: JsonObject, ctx: RouterContext): Promise<NoInfer<Body>>
 }
 
@@ -130,7 +131,7 @@ export function report<Body extends JsonObject>(
   summary: string,
   options: Report<Body>,
 ): AdminOperation {
-  const { parameters = [], schema, refusals, read } = options
+  const { parameters = [], schema, errorResponses, read } = options
   return {
     method: 'get',
     path,
@@ -140,7 +141,7 @@ export function report<Body extends JsonObject>(
     responses: {
       200: jsonResponse('Results from all nodes that respond', schema),
       400: 'A parameter is unknown or invalid',
-      ...refusals,
+      ...errorResponses,
       503: 'The database is unreachable',
     },
     async handle(ctx: RouterContext) {

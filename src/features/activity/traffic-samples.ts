@@ -1,5 +1,5 @@
 // The traffic of this node in the last hour: a sample a minute, for all requests and for the busiest routes.
-// Those of targets are kept for the recent minutes only.
+// The samples for targets are kept for the recent minutes only.
 
 import { z } from 'zod'
 import {
@@ -15,8 +15,9 @@ import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 
 export const minuteMs = 60_000
 const minutesMax = 60
-/** With the current one. */
+/** The minutes that count as recent, including the current one. */
 export const recentMinutes = 5
+/** The minutes over which requests per second are averaged. */
 const rateMinutes = 2
 
 const counts = z.array(z.number()).readonly()
@@ -31,7 +32,7 @@ export const nodeTraffic = z.object({
   recent: recentCounts,
   /** Recent requests by their latency before they went upstream; empty for a route. */
   gatewayBuckets: counts,
-  /** The recent counts of a route with the plugin canary. */
+  /** The recent counts of a route that has the canary plugin. */
   variants: z.object(forEachVariant(() => counts)).exactOptional(),
 })
 export type NodeTraffic = z.infer<typeof nodeTraffic>
@@ -69,6 +70,7 @@ interface Sample extends Totals {
   readonly seconds: number
   readonly routes: Pick<PackedRoutes, 'get' | 'busiest'>
   readonly variants: Variants<Sample['routes']> | undefined
+  /** By route id, the requests that were meant for the canary but were sent to the original service. */
   readonly diverted: ReadonlyMap<string, number>
   readonly targets: Pick<BusiestCounts<number>, 'get'>
 }
@@ -85,7 +87,7 @@ export class TrafficSamples {
   #start: { readonly ms: number; readonly totals: Totals }
   #end: { readonly ms: number; readonly totals: Totals }
 
-  /** @param totals  since the start of the node */
+  /** @param totals  cumulative since the node started */
   constructor(nowMs: number, totals: Totals) {
     this.#start = { ms: nowMs, totals }
     this.#end = this.#start
@@ -114,7 +116,7 @@ export class TrafficSamples {
 
   /**
    * Extends the current sample, and completes it if its minute is over.
-   * @param totals  since the start of the node
+   * @param totals  cumulative since the node started
    */
   update(nowMs: number, totals: Totals): void {
     this.#end = { ms: nowMs, totals }
@@ -128,21 +130,22 @@ export class TrafficSamples {
       this.#start = this.#end
       this.#forgetTargetsBefore(minuteOf(nowMs) - (recentMinutes - 1) * minuteMs)
     }
-    // The clock can be set in both directions.
+    // The clock can jump forwards or backwards.
     const isKept = ({ at }: Sample) => at < minuteOf(nowMs) && at > nowMs - minutesMax * minuteMs
     this.#samples = this.#samples.filter(isKept)
   }
 
-  /** @param route  its id; undefined for all requests */
+  /** @param route  the route's id; undefined for all requests */
   read(route?: string): NodeTraffic {
     const countsIn = (sample: Sample) =>
       route === undefined ? sample.counts : (sample.routes.get(route) ?? [])
-    const buckets = route === undefined ? this.#last(recentMinutes).map((one) => one.gatewayBuckets) : []
+    const buckets =
+      route === undefined ? this.#last(recentMinutes).map((sample) => sample.gatewayBuckets) : []
     return {
-      minutes: this.#last(minutesMax).map((one) => ({
-        at: one.at,
-        seconds: one.seconds,
-        counts: countsIn(one),
+      minutes: this.#last(minutesMax).map((sample) => ({
+        at: sample.at,
+        seconds: sample.seconds,
+        counts: countsIn(sample),
       })),
       recent: {
         counts: sumCounts(this.#last(recentMinutes).map(countsIn)),
@@ -156,7 +159,7 @@ export class TrafficSamples {
   #variantsOf(route: string): Pick<NodeTraffic, 'variants'> {
     const recent = this.#last(recentMinutes)
     const variants = forEachVariant((variant) =>
-      sumCounts(recent.map((one) => one.variants?.[variant].get(route) ?? [])),
+      sumCounts(recent.map((sample) => sample.variants?.[variant].get(route) ?? [])),
     )
     return variants.canary.length + variants.original.length > 0 ? { variants } : {}
   }
@@ -180,7 +183,9 @@ export class TrafficSamples {
       all: sumCounts(samples.map(({ counts }) => counts)),
       unrouted: samples.reduce((sum, { unrouted }) => sum + unrouted, 0),
       routes: sumRoutes(samples).busiest(),
-      diverted: [...samples.reduce((sum, one) => addByRoute(sum, one.diverted), new Map<string, number>())],
+      diverted: [
+        ...samples.reduce((sum, sample) => addByRoute(sum, sample.diverted), new Map<string, number>()),
+      ],
       ...(samples.some(({ variants }) => variants) && {
         variants: forEachVariant((variant) => sumRoutes(samples, variant).busiest()),
       }),
@@ -197,7 +202,9 @@ export class TrafficSamples {
   }
 
   #forgetTargetsBefore(ms: number): void {
-    this.#samples = this.#samples.map((one) => (one.at < ms ? { ...one, targets: noTargets } : one))
+    this.#samples = this.#samples.map((sample) =>
+      sample.at < ms ? { ...sample, targets: noTargets } : sample,
+    )
   }
 
   #rateOf(counts: Counts): number {

@@ -1,4 +1,5 @@
-// Makes a write through this node outdate the cached responses of all nodes, with `invalidation: cluster`.
+// With `invalidation: cluster`, a write request through this node invalidates the proxy-cache responses of
+// all nodes.
 import { withTimeout } from '../../base/clock.ts'
 import { defineFeature, type FeatureMetric, type FeatureNode } from '../../node/steps/feature.ts'
 import { ClusterInvalidator } from './cluster-invalidator.ts'
@@ -31,7 +32,7 @@ function createInvalidation({ agent: { cluster }, workers, datastore, services, 
   // Another control plane's stream cannot replay missed invalidations, so purge the response cache.
   if (uplink) uplink.onControlPlaneChanged = () => workers.responseCache.advanceEpoch()
   if (sendInvalidations)
-    invalidator.setCarrier((batch, limitMs) =>
+    invalidator.setControlPlane((batch, limitMs) =>
       withTimeout(clock, limitMs, sendInvalidations(batch), () => new Error('no response')),
     )
   return {

@@ -1,4 +1,5 @@
-// Carries the invalidations of proxy-cache to all nodes; see DESIGN.md.
+// Delivers proxy-cache invalidations to all nodes; see DESIGN.md. Each sender numbers its invalidations in a
+// stream, and a stream's "end" is the number sent so far. A node that detects a gap purges its cache.
 import QuickLRU from 'quick-lru'
 import { z } from 'zod'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -9,7 +10,7 @@ import { type Batch, InvalidationStream, logMax, type Send } from './invalidatio
 
 export interface ClusterInvalidatorDeps {
   readonly cache: Pick<SharedCache, 'outdateHash' | 'advanceEpoch'>
-  /** Differs for each run of each node. */
+  /** Unique for each run of each node. */
   readonly id: string
   readonly clock: Clock
 }
@@ -23,15 +24,17 @@ const batch = z.object({ stream: streamId, from: z.int(), hashes: z.array(z.uint
 const ends = z.array(z.tuple([streamId, z.int()]))
 
 /**
- * A relay waits less than the node before it, so that one slow node makes no other node seem slow. The
- * gap between two timeouts must cover two round trips, since invalidations queue behind unanswered calls.
+ * A relaying node has a shorter timeout than the node before it, so that one slow node makes no other node
+ * seem slow. The gap between two timeouts must cover two round trips, since invalidations queue behind
+ * unanswered calls.
  */
 const relayLimitsMs = { fromDataPlane: 750, fromMesh: 500 }
 
-/** A node that lacks what another has had for this long has missed it. */
+/** If a node still lacks an invalidation that another node received this long ago, it has missed it. */
 const settleMs = 1000
 /**
- * The streams that a node reports. It remembers ten times as many, so it takes none of them for a new one.
+ * The most streams that a node reports. It remembers ten times as many, so that it does not mistake a
+ * reported stream for a new one.
  */
 const reportedMax = 100
 
@@ -42,11 +45,11 @@ export class ClusterInvalidator {
   }
   readonly counts = { sent: 0, incomplete: 0, gaps: 0 }
   readonly #deps: ClusterInvalidatorDeps
-  readonly #toCarrier: InvalidationStream
+  readonly #toControlPlane: InvalidationStream
   readonly #toMesh: InvalidationStream
   readonly #toDataPlanes: InvalidationStream
   readonly #peers = new Map<string, Peer>()
-  /** By stream, the end up to which this node's cache has no outdated response. */
+  /** By stream, the end up to which this node's cache has no stale response. */
   readonly #applied = new QuickLRU<string, number>({ maxSize: 10 * reportedMax })
   /** The ends of the streams that this node has received itself, the latest last. */
   readonly #received = new Map<string, number>()
@@ -56,17 +59,17 @@ export class ClusterInvalidator {
 
   constructor(deps: ClusterInvalidatorDeps) {
     this.#deps = deps
-    this.#toCarrier = new InvalidationStream(deps.clock)
+    this.#toControlPlane = new InvalidationStream(deps.clock)
     this.#toMesh = new InvalidationStream(deps.clock)
     this.#toDataPlanes = new InvalidationStream(deps.clock)
   }
 
-  /** @param peer  undefined once the connection to this node of the mesh has closed */
+  /** @param peer  undefined once the connection to that mesh node has closed */
   setPeer(name: string, peer: Peer | undefined): void {
     if (peer) {
       this.#peers.set(name, peer)
       this.#toMesh.connect(name, senderTo(peer, this.#deps.id))
-      this.#tellEnds(peer)
+      this.#reportEnds(peer)
     } else {
       this.#peers.delete(name)
       this.#toMesh.disconnect(name)
@@ -79,14 +82,19 @@ export class ClusterInvalidator {
   }
 
   /** @param send  reaches whichever control plane this data plane is linked to */
-  setCarrier(send: Send): void {
-    this.#toCarrier.connect('carrier', send)
+  setControlPlane(send: Send): void {
+    this.#toControlPlane.connect('carrier', send)
   }
 
-  /** Sends an invalidation that a worker has applied. Resolves when its response may go. Never rejects. */
+  /**
+   * Sends an invalidation that a worker has applied. Resolves when the response to the write may be sent.
+   * Never rejects.
+   */
   async publish(hash: number): Promise<void> {
     this.counts.sent++
-    await this.#waitFor([this.#toCarrier, this.#toMesh, this.#toDataPlanes].map((to) => to.append([hash])))
+    await this.#waitFor(
+      [this.#toControlPlane, this.#toMesh, this.#toDataPlanes].map((to) => to.append([hash])),
+    )
   }
 
   /** The control plane passes the invalidations of a data plane on as its own. */
@@ -97,7 +105,7 @@ export class ClusterInvalidator {
   stop(): void {
     this.#settling?.cancel()
     this.#peers.clear()
-    for (const stream of [this.#toCarrier, this.#toMesh, this.#toDataPlanes]) stream.stop()
+    for (const stream of [this.#toControlPlane, this.#toMesh, this.#toDataPlanes]) stream.stop()
   }
 
   async #onBatch({ stream, from, hashes }: z.infer<typeof batch>): Promise<null> {
@@ -136,7 +144,8 @@ export class ClusterInvalidator {
       cache.advanceEpoch()
       for (const to of next) to.skip()
     } else if (hashes.length === 0) return
-    // Responses of plugins with `invalidation: node` outlast a gap, and need the hashes all the same.
+    // Responses of plugins with `invalidation: node` survive the purge after a gap, so the hashes are still
+    // needed.
     await this.#waitFor(next.map((to) => to.append(hashes, limitMs)))
   }
 
@@ -159,15 +168,16 @@ export class ClusterInvalidator {
     this.#settling = this.#deps.clock.after(settleMs, () => {
       this.#settling = undefined
       this.#settled = received
-      for (const peer of this.#peers.values()) this.#tellEnds(peer)
+      for (const peer of this.#peers.values()) this.#reportEnds(peer)
       if (String(received) !== String([...this.#received])) this.#settle()
     })
   }
 
   /**
-   * A call that fails is not repeated: a node that is paused still reads it, and a new connection gets one.
+   * A failed call is not retried: a paused node still reads it later, and a new connection gets its own
+   * report.
    */
-  #tellEnds(peer: Peer): void {
+  #reportEnds(peer: Peer): void {
     if (this.#settled.length > 0) peer.call(methods.ends, this.#settled, settleMs).catch(() => undefined)
   }
 }

@@ -1,6 +1,7 @@
 // Sends proxy-cache invalidations in sequence, and waits for every receiver that is not lagging.
 //
-// All receivers share one bounded log. A receiver that falls behind its start gets a message with a gap.
+// All receivers share one bounded log. A receiver that falls behind the start of the log gets a message with
+// a gap.
 import type { Clock, Timer } from '../../base/clock.ts'
 import { yieldToEventLoop } from '../../base/event-loop.ts'
 
@@ -9,7 +10,7 @@ export interface Batch {
   readonly from: number
   /** See `SharedCache.hashOf`. */
   readonly hashes: number[]
-  /** True if the log no longer has all that this receiver lacks. */
+  /** True if the log no longer has everything that this receiver lacks. */
   readonly hasGap: boolean
 }
 
@@ -21,11 +22,14 @@ interface Receiver {
   /** The next batch begins here. */
   sent: number
   inFlight: number
-  /** True from a missed wait or a failed resend until the next call that succeeds. No write waits for it. */
+  /**
+   * True after a wait has timed out or a resend has failed, until the next call that succeeds. Writes do not
+   * wait for a receiver that is behind.
+   */
   isBehind: boolean
   /** True from a failed call until the next one that succeeds. */
   isResending?: boolean
-  /** True if it gets a message even without new invalidations. */
+  /** True if it must get a message even without new invalidations. */
   isDue: boolean
   isConnected: boolean
   retry?: Timer | undefined
@@ -40,10 +44,13 @@ interface Wait {
 
 /** A message of this many invalidations takes 45 kB, so it holds up no other message for long. */
 export const logMax = 4096
-/** With one, a write would wait for up to two round trips. The mesh allows 64 calls for all purposes. */
+/**
+ * Concurrent calls per receiver. With only one, a write would wait for up to two round trips. The mesh allows
+ * 64 calls for all purposes.
+ */
 const inFlightMax = 4
 const retryMs = 250
-/** The limit of each call, and of the longest wait. */
+/** The timeout of each call, and the longest wait. */
 const limitMsMax = 1000
 
 export class InvalidationStream {
@@ -51,17 +58,20 @@ export class InvalidationStream {
   readonly #receivers = new Map<unknown, Receiver>()
   readonly #waits = new Set<Wait>()
   readonly #log: number[] = []
-  /** The number of invalidations before the log. */
+  /** The number of invalidations before the first one in the log. */
   #start = 0
   #nextBatch: Promise<boolean> | undefined
-  /** The shortest limit of the callers that wait for the next batch. */
+  /** The shortest timeout of the callers that wait for the next batch. */
   #nextLimitMs = limitMsMax
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** Adds a receiver, or replaces its connection. It is told where the stream stands, to see a gap. */
+  /**
+   * Adds a receiver, or replaces its connection. It is sent the stream's current position, so that it can
+   * detect a gap.
+   */
   connect(key: unknown, send: Send): void {
     const added = { send, sent: this.#end, inFlight: 0, isBehind: false, isDue: false, isConnected: true }
     const receiver = this.#receivers.get(key) ?? added

@@ -1,5 +1,6 @@
-// Takes errors from the configuration's process to the node. A message keeps the code of an error, but not
-// its class, and the node needs the class to tell a busy or full datastore from one that rejects the files.
+// Passes errors from the configuration child process to the node. An IPC message keeps an error's code but
+// not its class, and the node needs the class to distinguish a busy or full datastore from one that rejects
+// the files.
 import { describeError, TroopError } from '../../base/errors.ts'
 import type { CallFailure } from '../../base/threads/thread-rpc.ts'
 import { DatastoreError, isBusy, NoFreeConnection, ServerFull } from '../../datastore/postgres/errors.ts'
@@ -12,11 +13,11 @@ const diskFull = 'server-disk-full'
 
 /** Returns the error that the child process throws in place of `error`. */
 export function encodeError(error: unknown): unknown {
-  const code = crossingCodeOf(error)
+  const code = ipcCodeOf(error)
   return code ? Object.assign(new Error(describeError(error)), { code }) : error
 }
 
-function crossingCodeOf(error: unknown): string | undefined {
+function ipcCodeOf(error: unknown): string | undefined {
   const condition = asWriteOutage(error)?.condition
   if (condition === 'full') return diskFull
   if (error instanceof ServerFull) return full

@@ -27,7 +27,7 @@ export const configFiles = defineFeature((node) => {
       const names = appliedNames(setup.config)
       if (names.length === 0) return
       applier = lifecycle.resources.use('files', createApplier(node, processes))
-      // A node that has started from its copy applies them when Postgres returns.
+      // A node that has started from its local copy applies the files when Postgres is reachable again.
       if (agent.copyState.resumedMs !== undefined) return
       options.report(`Applying ${names.join(' and ')}`)
       const wait = (error: unknown) => startupWait.wait({ error, blocker: undefined, isCatchingUp: false })

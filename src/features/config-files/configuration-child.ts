@@ -1,4 +1,4 @@
-// The process of configuration-processes.ts. It has a connection of its own to the datastore.
+// The child process that configuration-processes.ts starts. It has its own connection to the datastore.
 
 import { flushCompileCache } from 'node:module'
 import { getHeapStatistics } from 'node:v8'
@@ -55,34 +55,36 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   return serviceOf(new GatewayConfiguration({ ...options, abilities, scanCopy, spoolDir, beforeWrite }))
 }
 
-// If the memory budget is too late, the kernel would kill the larger process, which is the node.
+// If the memory budget does not stop this job in time, the kernel would otherwise kill the larger process,
+// which is the node.
 offerToOomKiller()
 
-// Half of the heap, up to the size of a large plan, which has little garbage.
-const floorBytes = Math.min(getHeapStatistics().heap_size_limit / 2, 300 * 2 ** 20)
-collectOnGrowth(clock, { heldBytes, collectNow }, floorBytes)
+// No forced collection below this size: half of the heap, but at most the size of a large plan, which has
+// little garbage.
+const minCollectBytes = Math.min(getHeapStatistics().heap_size_limit / 2, 300 * 2 ** 20)
+collectOnGrowth(clock, { heldBytes, collectNow }, minCollectBytes)
 
 // Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8
 // flags.
 flushCompileCache()
 
 const { promise: opened, resolve } = Promise.withResolvers<ConfigurationService>()
-const ask = <T>(call: ServiceCall<T>) =>
+const withService = <T>(call: ServiceCall<T>) =>
   opened.then(call).catch((error) => Promise.reject(encodeError(error)))
 const writeText = (text: string) => node.call('writeText', text)
 const methods: ChildMethods = {
   open: (setup) => resolve(open(setup)),
-  plan: (...args) => ask((service) => service.plan(...args)),
-  planShadow: (request) => ask((service) => service.planShadow(request)),
-  apply: (...args) => ask((service) => service.apply(...args)),
-  load: (...args) => ask((service) => service.load(...args)),
-  undo: (...args) => ask((service) => service.undo(...args)),
-  export: (request) => ask((service) => service.export(request, writeText)),
-  exportCopy: (request) => ask((service) => service.exportCopy(request, writeText)),
-  exportApis: () => ask((service) => service.exportApis()),
-  errorFields: (...args) => ask((service) => service.errorFields(...args)),
+  plan: (...args) => withService((service) => service.plan(...args)),
+  planShadow: (request) => withService((service) => service.planShadow(request)),
+  apply: (...args) => withService((service) => service.apply(...args)),
+  load: (...args) => withService((service) => service.load(...args)),
+  undo: (...args) => withService((service) => service.undo(...args)),
+  export: (request) => withService((service) => service.export(request, writeText)),
+  exportCopy: (request) => withService((service) => service.exportCopy(request, writeText)),
+  exportApis: () => withService((service) => service.exportApis()),
+  errorFields: (...args) => withService((service) => service.errorFields(...args)),
   activateKey: (...args) =>
-    ask(() => activateKey(...args, (progress) => node.notify('onProgress', progress))),
+    withService(() => activateKey(...args, (progress) => node.notify('onProgress', progress))),
 }
 const node = new ThreadRpc<ParentMethods>(portOf(process), methods, decodeError)
 

@@ -1,6 +1,6 @@
 // Starts a process for a request about a large configuration, which takes seconds of computing. The node
-// serves meanwhile, and the memory is gone with the process. A thread would share the node's flags, so V8
-// would use all cores for its garbage.
+// keeps serving meanwhile, and the memory is freed when the process exits. A thread would share the node's
+// flags, so V8 would use all cores for its garbage.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import type { ExportedFile, ExportedLocalCopy, ExportRequest } from '../../admin/declarative/configuration.ts'
@@ -42,7 +42,10 @@ export interface ChildMethods extends Omit<ConfigurationService, 'export' | 'exp
   /** The exports pass their text to `writeText`. */
   export(request: ExportRequest): Promise<ExportedFile>
   exportCopy(request: ExportRequest): Promise<ExportedLocalCopy>
-  /** Comes first. It is a message because arguments of a process are public, and the setup has a password. */
+  /**
+   * Must be called first. It is a message because arguments of a process are public, and the setup has a
+   * password.
+   */
   open(setup: ConfigurationSetup): void
   activateKey(database: DatabaseOptions, request: ActivationRequest): Promise<Committed<number>>
 }
@@ -55,9 +58,9 @@ export interface ParentMethods extends Pick<NodeAbilities, 'findUnmet'> {
 }
 
 const flags = [
-  // One core, so that requests find another.
+  // One core, so that the others stay free for requests.
   '--single-threaded',
-  // The process ends before the last stage of the compiler pays off: it takes a sixth less time without.
+  // The process ends before V8's optimizing compiler pays off: it takes a sixth less time without it.
   '--no-turbofan',
   // A job may pause to collect garbage. Marking in steps lets a small job grow from 40 MB to 60 MB meanwhile.
   '--no-incremental-marking',
@@ -72,14 +75,14 @@ export class ConfigurationProcesses {
   readonly #memory: JobMemory
   readonly #onFailure: (error: unknown) => void
   /**
-   * One at a time, as each takes much memory, and the datastore applies one at a time anyway. Readers have
-   * their own queue.
+   * One job at a time, since each takes a lot of memory, and the datastore applies one at a time anyway.
+   * Readers have their own queue.
    */
   readonly #limiters = { writer: new ConcurrencyLimiter(1), reader: new ConcurrencyLimiter(1) }
   readonly #children = new Set<ConfigurationProcess>()
 
   /**
-   * @param setup  that of the last reload
+   * @param setup  returns the setup as of the last reload
    * @param onFailure  gets the errors of the processes, which have connections of their own
    */
   constructor(
@@ -94,13 +97,13 @@ export class ConfigurationProcesses {
     this.#memory = memory
   }
 
-  readonly run: RunInChildProcess = (ask, isForReader) =>
-    this.#run(isForReader ? 'reader' : 'writer', ({ service }) => ask(service), {
+  readonly run: RunInChildProcess = (job, isForReader) =>
+    this.#run(isForReader ? 'reader' : 'writer', ({ service }) => job(service), {
       findUnmet: (needs) =>
         this.#abilities.findUnmet(needs).catch((error) => Promise.reject(encodeError(error))),
     })
 
-  /** Sealing a million rows takes a minute of computing. */
+  /** Runs in a child process, since encrypting a million rows takes a minute of computing. */
   activateKey(
     request: ActivationRequest,
     onProgress: ParentMethods['onProgress'],
@@ -114,7 +117,7 @@ export class ConfigurationProcesses {
 
   #run<T>(
     kind: JobKind,
-    ask: (child: ConfigurationProcess) => Promise<T>,
+    job: (child: ConfigurationProcess) => Promise<T>,
     methods: Partial<ParentMethods>,
   ): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
@@ -122,7 +125,7 @@ export class ConfigurationProcesses {
       const child = new ConfigurationProcess(this.#setup(), kind, this.#memory, methods)
       this.#children.add(child)
       try {
-        resolve(await ask(child))
+        resolve(await job(child))
       } catch (error) {
         this.#onFailure(error)
         reject(error)
@@ -163,13 +166,13 @@ class ConfigurationProcess {
     }
     const ownMethods = { ...methods, beforeWrite, writeText: (text: string) => this.#writeText?.(text) }
     const rpc = new ThreadRpc<ChildMethods>(portOf(child), ownMethods, decodeError)
-    // Calls after the end fail as well, which `rpc.abort` would not see to.
-    const untilEnd = <T>(call: Promise<T>) =>
-      Promise.race([call, this.#ended.promise.then((cause) => Promise.reject(this.#explainEnd(cause)))])
+    // Also fails calls that are made after the process has exited, which `rpc.abort` would not do.
+    const untilExit = <T>(call: Promise<T>) =>
+      Promise.race([call, this.#ended.promise.then((cause) => Promise.reject(this.#errorForExit(cause)))])
     rpc.notify('open', setup)
     const remote = rpc.forward(
       ['plan', 'planShadow', 'apply', 'load', 'undo', 'export', 'exportCopy', 'exportApis', 'errorFields'],
-      untilEnd,
+      untilExit,
     )
     const exportBy =
       <T>(method: (request: ExportRequest) => Promise<T>) =>
@@ -180,7 +183,7 @@ class ConfigurationProcess {
     this.service = { ...remote, export: exportBy(remote.export), exportCopy: exportBy(remote.exportCopy) }
     this.activateKey = (...args) => {
       beforeWrite()
-      return untilEnd(rpc.call('activateKey', ...args))
+      return untilExit(rpc.call('activateKey', ...args))
     }
   }
 
@@ -191,9 +194,10 @@ class ConfigurationProcess {
   }
 
   /**
-   * V8 aborts when its heap is full. When the container is, the memory budget or the kernel kills the job.
+   * V8 aborts when its heap is full. When the container's memory is full, the memory budget or the kernel
+   * kills the job.
    */
-  #explainEnd(cause: unknown): Error {
+  #errorForExit(cause: unknown): Error {
     const { signalCode } = this.#process
     if (this.#isStopped || (signalCode !== 'SIGABRT' && signalCode !== 'SIGKILL')) {
       const ended = new WorkerFailed('the configuration process exited', { cause })

@@ -1,5 +1,5 @@
-// Makes the gateway what files say (`troop start --apply`): before the node serves, and whenever the files
-// change.
+// Applies configuration files to the cluster (`troop start --apply`): before the node serves, and whenever
+// the files change.
 import { createHash } from 'node:crypto'
 import { fileActor, readAppliedFile } from '../../admin/declarative/applied-file.ts'
 import {
@@ -29,17 +29,19 @@ import {
 import { FileWatch } from './file-watch.ts'
 
 export interface FileApplierOptions extends Pick<ModelOptions, 'streamListeners'> {
-  /** Files and folders. */
+  /** Files and directories. */
   readonly names: readonly string[]
   /** The text of one more file. */
   readonly text?: string | undefined
   /** How to read them. */
   readonly reading: Pick<ConfigurationRequest, 'env' | 'skip_unknown'>
-  /** Those of the last reload. */
+  /** Returns the plugins as of the last reload. */
   readonly plugins: () => readonly PluginType[]
   readonly abilities: NodeAbilities
   readonly store: Store
-  /** Compares large files with the stored rows, so that this node answers others meanwhile. */
+  /**
+   * Compares large files with the stored rows in a child process, so that this node keeps serving meanwhile.
+   */
   readonly runApart?: RunInChildProcess
   readonly publish: (written: WriteResult) => Promise<DeliveryReport>
   readonly log: Pick<LogView, 'watch'>
@@ -48,17 +50,22 @@ export interface FileApplierOptions extends Pick<ModelOptions, 'streamListeners'
   readonly services: SystemServices
 }
 
-/** Of several nodes that apply files at once, one succeeds each time. */
+/** Of several nodes that apply files at once, one succeeds in each attempt. */
 const attemptsMax = 50
 const attemptDelayMs = 200
 
-/** Limit of attempts that the datastore refuses: one may be in a deadlock, or wait too long for a lock. */
-const refusalsMax = 5
+/**
+ * The most attempts that the datastore may reject. An attempt can run into a deadlock, or wait too long for a
+ * lock.
+ */
+const rejectionsMax = 5
 
-/** Limit of waits until this node has what it wrote. Each takes 5 s: a large file makes it load all rows. */
+/**
+ * The most waits for this node to apply its own write. Each takes 5 s, and a large file causes a full reload.
+ */
 const publicationsMax = 12
 
-/** Interval while the datastore is away. */
+/** Retry interval while the datastore is unreachable. */
 const retryMs = 2000
 
 export class FileApplier {
@@ -66,11 +73,11 @@ export class FileApplier {
   readonly #watch: FileWatch
   readonly #logger: Logger
   readonly #stopping = new AbortController()
-  /** Of the files as this node has them. */
+  /** The digest of this node's files. */
   #digest: string | undefined
-  /** Of the other files that the log names already. */
-  #reported: string | null = null
-  #isRefused = false
+  /** The digest of another node's files that a warning has already been logged for. */
+  #reportedDigest: string | null = null
+  #isRejected = false
 
   constructor(options: FileApplierOptions) {
     const { names, services } = options
@@ -80,10 +87,10 @@ export class FileApplier {
   }
 
   /**
-   * Applies the files, and goes on doing so when they change.
-   * @param onOutage  called after each attempt that found the datastore away or busy; the start ends if it
-   *   throws
-   * @returns  what was left out, for whoever starts the node
+   * Applies the files, and applies them again when they change.
+   * @param onOutage  called after each attempt that found the datastore unreachable or busy; startup fails if
+   *   it throws
+   * @returns  messages about the skipped parts of the files, for the operator
    * @throws {FilesRefused} with all errors
    * @throws {DatastoreAway} without `onOutage`
    */
@@ -109,7 +116,7 @@ export class FileApplier {
     return []
   }
 
-  /** Takes the place of `start` in a node that serves already: errors in the files are only logged. */
+  /** Replaces `start` in a node that is already serving: errors in the files are only logged. */
   follow(): void {
     const { signal } = this.#stopping
     if (signal.aborted) return
@@ -129,12 +136,12 @@ export class FileApplier {
     this.#stopping.abort()
   }
 
-  /** Applies refused files again: a reload may have brought a plugin that they need. */
+  /** Applies rejected files again: a reload may have brought a plugin that they need. */
   retry(): void {
-    if (this.#isRefused) this.#watch.repeat()
+    if (this.#isRejected) this.#watch.repeat()
   }
 
-  /** The start goes on, since data planes need a running control plane to announce their new plugin. */
+  /** Startup continues, since data planes need a running control plane to announce their new plugin. */
   #postpone({ message }: PluginUnavailable): string[] {
     this.#watch.repeat()
     this.follow()
@@ -149,9 +156,9 @@ export class FileApplier {
         const files = await this.#watch.next(signal)
         if (files) await this.#apply(files)
         isDelayed = false
-        this.#isRefused = false
+        this.#isRejected = false
       } catch (error) {
-        this.#isRefused = error instanceof FilesRefused
+        this.#isRejected = error instanceof FilesRefused
         if (error instanceof FilesRefused) {
           this.#logger.error('files refused, nothing was changed', { errors: error.errors.map(describe) })
           continue
@@ -165,9 +172,9 @@ export class FileApplier {
   }
 
   /**
-   * @param isStart  the node serves nobody yet, so it does the work itself if Postgres has no connection for
-   *   a process
-   * @returns  what was left out
+   * @param isStart  the node is not serving yet, so it does the work itself if Postgres has no connection for
+   *   a child process
+   * @returns  messages about the skipped parts of the files
    * @throws {FilesRefused} {DatastoreAway}
    */
   async #apply(watched: readonly NamedFile[], isStart = false): Promise<readonly string[]> {
@@ -188,7 +195,7 @@ export class FileApplier {
       const before = await readAppliedFile(store)
       const apply = run(characters, (service) => service.apply(request, fileActor, { before, digest, node }))
       const applied = await apply.catch((error) => {
-        if (codeOf(error) !== 'datastore-error' || attempt >= refusalsMax) throw error
+        if (codeOf(error) !== 'datastore-error' || attempt >= rejectionsMax) throw error
         if (isStart && error instanceof ServerFull) run = createRunner(inThisThread).run
       })
       if (applied?.written) {
@@ -196,20 +203,20 @@ export class FileApplier {
         const { lagging } = await this.#publish(written)
         const { create, update, delete: removed } = report
         const fields = { files: this.#options.names, create, update, delete: removed, lagging }
-        const isOther = before.digest !== digest && before.node !== null && before.node !== node
-        this.#logger.info('files applied', isOther ? { ...fields, replaced: before.node } : fields)
-        this.#reported = null
+        const replacesOtherFiles = before.digest !== digest && before.node !== null && before.node !== node
+        this.#logger.info('files applied', replacesOtherFiles ? { ...fields, replaced: before.node } : fields)
+        this.#reportedDigest = null
         return this.#logWarnings(report.warnings)
       }
       const errors = applied?.report.errors ?? []
       if (errors[0]?.code === 'plugin-unavailable') throw new PluginUnavailable(errors[0].message)
-      const isOver = !errors.every(({ code }) => code === 'rows-changed' || code === 'outcome-unknown')
-      if (isOver || attempt === attemptsMax) throw new FilesRefused(errors)
+      const isFinal = !errors.every(({ code }) => code === 'rows-changed' || code === 'outcome-unknown')
+      if (isFinal || attempt === attemptsMax) throw new FilesRefused(errors)
       await clock.sleep(attemptDelayMs * random.fraction(), this.#stopping.signal)
     }
   }
 
-  /** @returns  those about what was left out */
+  /** @returns  the warnings about skipped parts of the files */
   #logWarnings(all: readonly ReportedError[]): readonly string[] {
     const omitted = all.filter(({ code }) => code === 'not-supported').map(describe)
     const warnings = all.filter(({ code }) => code !== 'not-supported').map(describe)
@@ -223,24 +230,24 @@ export class FileApplier {
       try {
         return await this.#options.publish(written)
       } catch (error) {
-        const isOver = attempt === publicationsMax || this.#stopping.signal.aborted
-        if (codeOf(error) !== 'not-reached' || isOver) throw error
+        const isFinal = attempt === publicationsMax || this.#stopping.signal.aborted
+        if (codeOf(error) !== 'not-reached' || isFinal) throw error
       }
     }
   }
 
-  /** Warns once of other files that another node has applied. */
+  /** Logs one warning if another node has applied different files. */
   async #compare(): Promise<void> {
     const { digest, node } = await readAppliedFile(this.#options.store)
-    if (digest === this.#digest || digest === this.#reported) return
-    this.#reported = digest
+    if (digest === this.#digest || digest === this.#reportedDigest) return
+    this.#reportedDigest = digest
     const { names } = this.#options
     this.#logger.warn('another node has applied other files, which count now', { files: names, node })
   }
 }
 
-function describe(fault: ReportedError): string {
-  return describeFileIssue(fault) + (fault.hint === null ? '' : ` (${fault.hint})`)
+function describe(error: ReportedError): string {
+  return describeFileIssue(error) + (error.hint === null ? '' : ` (${error.hint})`)
 }
 
 /** @throws {FilesRefused} */

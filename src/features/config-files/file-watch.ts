@@ -1,4 +1,4 @@
-// Reads files again whenever they have changed, once they are complete.
+// Reads files again whenever they have changed, as soon as they are completely written.
 import { stat } from 'node:fs/promises'
 import { type NamedFile, readFiles } from '../../admin/declarative/reading/input-files.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -7,28 +7,31 @@ import { findWriter } from '../../base/os/process.ts'
 import { FilesRefused } from '../../node/host/errors.ts'
 
 /**
- * Files that stay the same for so long count as complete. They are read each time, since mounts of containers
+ * Files that stay the same for this long count as complete. They are polled, since container mounts
  * and network file systems send no notifications.
  */
 const intervalMs = 1000
 
-/** Pause of a process that writes slowly. Looking for one takes 0.1 s. */
-const pauseMs = 60_000
+/**
+ * The longest pause expected from a process that writes a file slowly. Older files are not checked for a
+ * writer, which takes 0.1 s.
+ */
+const writerPauseMsMax = 60_000
 
-type Reading = readonly NamedFile[] | FilesRefused
+type ReadResult = readonly NamedFile[] | FilesRefused
 
 export class FileWatch {
   readonly #names: readonly string[]
   readonly #clock: Clock
   readonly #logger: Logger
-  /** What `next` gave last. */
-  #given: Reading | undefined
-  /** The process that the log names already. */
-  #writer: number | undefined
-  /** By name, the number of reads in a row at which a file was in no folder. */
+  /** The last result of `next`. */
+  #lastResult: ReadResult | undefined
+  /** The id of the writing process that has already been logged. */
+  #writerPid: number | undefined
+  /** By file name, the number of consecutive reads that found the file unlinked. */
   readonly #unlinkedReads = new Map<string, number>()
 
-  /** @param names  files and folders */
+  /** @param names  files and directories */
   constructor(names: readonly string[], clock: Clock, logger: Logger) {
     this.#names = names
     this.#clock = clock
@@ -36,16 +39,16 @@ export class FileWatch {
   }
 
   /**
-   * Waits until the files differ from those of the last time.
+   * Waits until the files differ from the last result.
    * @returns  undefined once `signal` aborts
    * @throws {FilesRefused} once, if they cannot be read
    */
   async next(signal: AbortSignal): Promise<readonly NamedFile[] | undefined> {
-    let before: Reading | undefined
+    let before: ReadResult | undefined
     while (!signal.aborted) {
       const found = await this.#read()
-      if (!isEqual(found, this.#given) && (await this.#isComplete(found, before))) {
-        this.#given = found
+      if (!isEqual(found, this.#lastResult) && (await this.#isComplete(found, before))) {
+        this.#lastResult = found
         if (found instanceof FilesRefused) throw found
         return found
       }
@@ -56,12 +59,12 @@ export class FileWatch {
     return undefined
   }
 
-  /** Makes `next` give the same files again. */
+  /** Makes `next` return the same files again. */
   repeat(): void {
-    this.#given = undefined
+    this.#lastResult = undefined
   }
 
-  async #read(): Promise<Reading> {
+  async #read(): Promise<ReadResult> {
     try {
       return await readFiles(this.#names, process.cwd())
     } catch (error) {
@@ -70,9 +73,9 @@ export class FileWatch {
   }
 
   /**
-   * The mount of a single file keeps the old one after an editor has replaced it. That file can be opened
-   * although no folder has it. Any file may look so for an instant while it is replaced, so the second read
-   * counts.
+   * A bind mount of a single file keeps the old inode after an editor has replaced the file. That file can be
+   * opened although it is unlinked. Any file may look unlinked for an instant while it is replaced, so the
+   * warning needs two consecutive reads.
    */
   async #reportReplaced(): Promise<void> {
     for (const file of this.#names) {
@@ -86,23 +89,23 @@ export class FileWatch {
   }
 
   /** @param before  what was found an interval ago; without it, the time of the last change decides */
-  async #isComplete(found: Reading, before: Reading | undefined): Promise<boolean> {
+  async #isComplete(found: ReadResult, before: ReadResult | undefined): Promise<boolean> {
     if (found instanceof FilesRefused) return isEqual(found, before)
     const names = found.map(({ name }) => name)
     const files = await Promise.all(names.map((name) => stat(name, { bigint: true }))).catch(() => [])
     const ageMs = this.#clock.now() - Math.max(...files.map(({ ctimeMs }) => Number(ctimeMs)))
     const isOld = before === undefined && ageMs > intervalMs
     if (!isOld && !isEqual(found, before)) return false
-    const writer = ageMs < pauseMs ? await findWriter(...files) : undefined
-    if (writer !== undefined && writer !== this.#writer)
+    const writer = ageMs < writerPauseMsMax ? await findWriter(...files) : undefined
+    if (writer !== undefined && writer !== this.#writerPid)
       this.#logger.info('waiting for a process that has a file open for writing', { files: names, writer })
-    this.#writer = writer
-    // It may have ended since the files were read.
+    this.#writerPid = writer
+    // A writer may have finished since the files were read.
     return writer === undefined && isEqual(await this.#read(), found)
   }
 }
 
-function isEqual(one: Reading, other: Reading | undefined): boolean {
+function isEqual(one: ReadResult, other: ReadResult | undefined): boolean {
   if (one instanceof FilesRefused || other instanceof FilesRefused)
     return other instanceof FilesRefused && one instanceof FilesRefused && one.message === other.message
   return (

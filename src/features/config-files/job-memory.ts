@@ -1,12 +1,13 @@
-// Connects the process of a job to the memory budget, which ends the job if the container runs out of memory.
+// Connects the child process of a configuration job to the memory budget, which kills the job if the
+// container runs out of memory.
 import type { ChildProcess } from 'node:child_process'
 import type { Clock } from '../../base/clock.ts'
 import type { MemoryBudget } from '../../base/threads/memory-budget.ts'
 import type { JobKind } from '../../base/threads/memory-ledger.ts'
 
 /**
- * The YAML library takes 1.4 GB for a file of 16 MB with an anchor. A reader must not use up the memory of a
- * node.
+ * The YAML library takes 1.4 GB for a file of 16 MB with an anchor. A job for a read-only user must not use
+ * up a node's memory.
  */
 const heapMbMax = { writer: 4096, reader: 1024 }
 
@@ -14,7 +15,7 @@ const heapMbMax = { writer: 4096, reader: 1024 }
 const initialHeapMb = 300
 
 /**
- * With a heap of this size, an export still fits beside a busy node in 256 MB. It applies even if less is
+ * With a heap of this size, an export still fits next to a busy node in 256 MB. It applies even if less is
  * free, because the node then returns its spare pages.
  */
 const heapMbMin = 52
@@ -22,7 +23,10 @@ const heapMbMin = 52
 /** The memory of a job's process outside of its old generation. */
 const overheadMb = 20
 
-/** A job grows by a few megabytes at most in this time. An idle node would not measure so often. */
+/**
+ * A job grows by a few megabytes at most in this time. Without this timer, an idle node would not measure its
+ * memory often enough.
+ */
 const checkEveryMs = 5
 
 export interface WatchedJob {

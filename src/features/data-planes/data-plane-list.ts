@@ -40,27 +40,27 @@ export class DataPlaneList implements DataPlaneSource {
   }
 
   async list(): Promise<ListedDataPlane[]> {
-    return this.#listed(await this.#rows.readFresh())
+    return this.#toList(await this.#rows.readFresh())
   }
 
   /** Calls no data plane, and never throws. */
   async listForScrape(): Promise<ListedDataPlane[]> {
-    return this.#listed(await this.#rows.read())
+    return this.#toList(await this.#rows.read())
   }
 
-  async refresh(some: readonly ListedDataPlane[]): Promise<ListedDataPlane[]> {
+  async refresh(dataPlanes: readonly ListedDataPlane[]): Promise<ListedDataPlane[]> {
     const { cluster, clock } = this.#deps
-    const names = new Set(some.map(({ name }) => name))
+    const names = new Set(dataPlanes.map(({ name }) => name))
     const replies = await cluster.query.reports({ only: ({ name }) => names.has(name) })
-    return some.map((listed) => {
-      const one = { ...listed, zone: cluster.query.zoneOf(listed) }
-      const reported = replies.get(one.name)
-      if (!reported || !validDigest.test(reported.digest)) return { ...one, isLinked: false }
+    return dataPlanes.map((listed) => {
+      const dataPlane = { ...listed, zone: cluster.query.zoneOf(listed) }
+      const reported = replies.get(dataPlane.name)
+      if (!reported || !validDigest.test(reported.digest)) return { ...dataPlane, isLinked: false }
       return {
-        ...one,
+        ...dataPlane,
         isLinked: true,
-        address: one.address || (reported.address ?? ''),
-        version: one.version || (reported.version ?? ''),
+        address: dataPlane.address || (reported.address ?? ''),
+        version: dataPlane.version || (reported.version ?? ''),
         lacksPlugins: Boolean(reported.load?.closed?.missingPlugins.length),
         configHash: configHashOf(reported.digest),
         seenAt: Math.floor(clock.now() / 1000),
@@ -78,8 +78,11 @@ export class DataPlaneList implements DataPlaneSource {
     return (await query.execute(this.#deps.database.primary)).rows
   }
 
-  /** A node whose row has expired, or a sponsored one without a row, is listed only while it has a link. */
-  #listed(rows: readonly NodeRow[] = []): ListedDataPlane[] {
+  /**
+   * A node whose row has expired, or a sponsored one (admitted by a control plane during a Postgres outage,
+   * so without a row), is listed only while it has a link.
+   */
+  #toList(rows: readonly NodeRow[] = []): ListedDataPlane[] {
     const members = this.#deps.cluster.members()
     const statuses = new Map(members.map(({ name, status }) => [name, status]))
     const seenAt = Math.floor(this.#deps.clock.now() / 1000)

@@ -1,4 +1,4 @@
-// The list of data planes that a control plane gives in Kong's routes and metrics.
+// The list of data planes that a control plane reports in Kong's routes and metrics.
 
 import { kongVersion } from '../../base/os/version.ts'
 import type { FeatureMetric, FeatureNode } from '../../node/steps/feature.ts'
@@ -8,19 +8,19 @@ import type { ListedDataPlane } from './routes.ts'
 import { clusteringRoutes } from './routes.ts'
 
 export const dataPlanes = defineFeature(createDataPlanes, [
-  ofDataPlanes(
+  dataPlaneGauge(
     'kong_data_plane_last_seen',
     'On control planes: the last heartbeat of each data plane, in seconds since 1970.',
     {},
     ({ seenAt }) => seenAt,
   ),
-  ofDataPlanes(
+  dataPlaneGauge(
     'kong_data_plane_config_hash',
     'On control planes: the `config_hash` of each data plane at its last heartbeat, as a number.',
     {},
     ({ configHash }) => Number.parseInt(configHash, 16),
   ),
-  ofDataPlanes(
+  dataPlaneGauge(
     'kong_data_plane_version_compatible',
     'On control planes: always 1, since a data plane of an incompatible version cannot register.',
     { kong_version: kongVersion },
@@ -35,10 +35,10 @@ function createDataPlanes({ datastore: { database, links }, agent, services: { c
   return { list, routes: () => clusteringRoutes(list) }
 }
 
-function ofDataPlanes(
+function dataPlaneGauge(
   name: string,
   help: string,
-  others: Readonly<Record<string, string>>,
+  extraLabels: Readonly<Record<string, string>>,
   read: (dataPlane: ListedDataPlane) => number,
 ): FeatureMetric<{ readonly list: DataPlaneList | undefined }> {
   return {
@@ -46,10 +46,10 @@ function ofDataPlanes(
     name,
     help,
     type: 'gauge',
-    labels: ['node_id', 'hostname', 'ip', ...Object.keys(others)],
+    labels: ['node_id', 'hostname', 'ip', ...Object.keys(extraLabels)],
     read: async ({ list }) =>
       ((await list?.listForScrape()) ?? []).map((one) => ({
-        labels: { node_id: one.id, hostname: one.hostname, ip: one.address, ...others },
+        labels: { node_id: one.id, hostname: one.hostname, ip: one.address, ...extraLabels },
         value: read(one),
       })),
   }

@@ -1,4 +1,4 @@
-// /clustering: the data planes, in the forms that Kong's control planes give them.
+// /clustering: the data planes, in the formats that Kong's control planes return.
 
 import { z } from 'zod'
 import { pageBody, pageSchema, parseOffset, parseSize } from '../../admin/kong3/listing.ts'
@@ -23,9 +23,9 @@ export interface ListedDataPlane {
   readonly ttl: number
   readonly configHash: string
   readonly isLinked: boolean
-  /** True if it lacks a plugin that is in use. Only `refresh` tells. */
+  /** True if it lacks a plugin that is in use. Only `refresh` sets it. */
   readonly lacksPlugins?: boolean
-  /** Only `refresh` tells the zone. */
+  /** Only `refresh` sets the zone. */
   readonly zone?: string | undefined
 }
 
@@ -35,8 +35,8 @@ export interface DataPlaneSource {
    * @throws {DatastoreAway}
    */
   list(): Promise<readonly ListedDataPlane[]>
-  /** Asks these data planes for their present state. */
-  refresh(some: readonly ListedDataPlane[]): Promise<readonly ListedDataPlane[]>
+  /** Queries these data planes for their current state. */
+  refresh(dataPlanes: readonly ListedDataPlane[]): Promise<readonly ListedDataPlane[]>
 }
 
 const briefDataPlane = z.object({
@@ -63,7 +63,7 @@ export function clusteringRoutes(source: DataPlaneSource | undefined): readonly 
   return [pageRoute(source), statusRoute(source)]
 }
 
-function pageRoute(given: DataPlaneSource | undefined): AdminOperation {
+function pageRoute(optionalSource: DataPlaneSource | undefined): AdminOperation {
   return {
     method: 'get',
     path: '/clustering/data-planes',
@@ -75,7 +75,7 @@ function pageRoute(given: DataPlaneSource | undefined): AdminOperation {
     ],
     responses: { 200: jsonResponse('A page of results, ordered by id', pageSchema(dataPlane)), ...failures },
     async handle(ctx) {
-      const source = requireControlPlane(given)
+      const source = requireControlPlane(optionalSource)
       const size = parseSize(ctx)
       const [after = ''] = parseOffset(ctx, (last) => last.length === 1 && typeof last[0] === 'string') ?? []
       const rest = (await source.list())
@@ -88,7 +88,7 @@ function pageRoute(given: DataPlaneSource | undefined): AdminOperation {
   }
 }
 
-function statusRoute(given: DataPlaneSource | undefined): AdminOperation {
+function statusRoute(optionalSource: DataPlaneSource | undefined): AdminOperation {
   return {
     method: 'get',
     path: '/clustering/status',
@@ -99,10 +99,10 @@ function statusRoute(given: DataPlaneSource | undefined): AdminOperation {
       ...failures,
     },
     async handle(ctx) {
-      const source = requireControlPlane(given)
+      const source = requireControlPlane(optionalSource)
       const all = await source.refresh(await source.list())
       ctx.set('Deprecation', 'true')
-      send(ctx, 200, Object.fromEntries(all.map((one) => [one.id, describeBriefly(one)])))
+      send(ctx, 200, Object.fromEntries(all.map((listed) => [listed.id, describeBriefly(listed)])))
     },
   }
 }
@@ -123,12 +123,12 @@ function describeBriefly({
   return { hostname, ip: address, last_seen: seenAt, config_hash: configHash }
 }
 
-function describe(one: ListedDataPlane): z.infer<typeof dataPlane> {
-  const { id, name, version, seenAt, ttl, isLinked, lacksPlugins, zone } = one
+function describe(listed: ListedDataPlane): z.infer<typeof dataPlane> {
+  const { id, name, version, seenAt, ttl, isLinked, lacksPlugins, zone } = listed
   const syncStatus = lacksPlugins ? 'plugin_set_incompatible' : 'normal'
   return {
     id,
-    ...describeBriefly(one),
+    ...describeBriefly(listed),
     updated_at: seenAt,
     ttl,
     version: kongVersion,

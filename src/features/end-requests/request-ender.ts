@@ -1,5 +1,5 @@
-// Ends the open requests of a consumer or a route on all nodes: the question to the nodes, and the answer of
-// each.
+// Terminates the open requests of a consumer or a route on all nodes. Contains both the query to the nodes
+// and its handler.
 import { z } from 'zod'
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -16,28 +16,28 @@ import {
   requestOwner,
 } from '../../reports/ended-requests.ts'
 
-const question = new QueryDefinition(
+const endRequestsQuery = new QueryDefinition(
   'end-requests',
   z.object({ owner: requestOwner, position: z.int(), limitMs: z.number() }),
   endedCounts.extend({ isComplete: z.boolean() }),
 )
 
-/** A node gets this share of the time for each of its two steps. The rest lets a partial answer arrive. */
+/** A node gets this share of the time for each of its two steps. The rest lets a partial reply arrive. */
 const stepShare = 0.45
 
-interface AskingNode {
-  readonly cluster: Pick<Cluster, 'ask' | 'head' | 'headPosition'>
+interface QueryingNode {
+  readonly cluster: Pick<Cluster, 'queryAll' | 'head' | 'headPosition'>
   isUnreachable(): boolean
 }
 
 export async function endEverywhere(
-  node: AskingNode,
+  node: QueryingNode,
   clock: Clock,
   owner: RequestOwner,
   limitMs: number,
 ): Promise<EndedReport> {
   const params = { owner, position: await newestPosition(node, clock, limitMs * stepShare), limitMs }
-  const replies = [...(await question.queryAll(node.cluster, params, { limitMs }))]
+  const replies = [...(await endRequestsQuery.queryAll(node.cluster, params, { limitMs }))]
   const lagging = replies.filter(([, ended]) => !ended?.isComplete).map(([name]) => name)
   return {
     ...owner,
@@ -49,10 +49,10 @@ export async function endEverywhere(
 }
 
 /**
- * A Postgres that hangs must not keep the requests open, so the position that this node knows is the
- * fallback.
+ * A Postgres that hangs must not keep the requests open, so the newest log position that this node has seen
+ * is the fallback.
  */
-async function newestPosition(node: AskingNode, clock: Clock, limitMs: number): Promise<Position> {
+async function newestPosition(node: QueryingNode, clock: Clock, limitMs: number): Promise<Position> {
   const readHead = () => withTimeout(clock, limitMs, node.cluster.head(), () => new Error('no head in time'))
   const head = node.isUnreachable() ? undefined : await readHead().catch(() => undefined)
   return head?.position ?? node.cluster.headPosition
@@ -60,13 +60,13 @@ async function newestPosition(node: AskingNode, clock: Clock, limitMs: number): 
 
 /**
  * A node first applies the changes that came before the call. If it still lacked the deletion of a key, a
- * client could connect again with that key. Such a node ends the requests all the same, but does not confirm.
+ * client could connect again with that key. Such a node terminates the requests anyway, but does not confirm.
  */
-export function endRequestsAnswers(
+export function endRequestsHandlers(
   agent: Pick<Agent, 'waitForPosition'>,
   workers: Pick<WorkerPool, 'callServing'>,
 ): QueryHandlers {
-  return question.handleWith(async ({ owner, position, limitMs }) => {
+  return endRequestsQuery.handleWith(async ({ owner, position, limitMs }) => {
     const stepMs = Math.round(limitMs * stepShare)
     const isCurrent = await agent.waitForPosition(position, stepMs).then(
       () => true,

@@ -1,5 +1,5 @@
-// POST /end-requests: ends the open requests, WebSockets and connections of a consumer or a route on all
-// nodes.
+// POST /end-requests: terminates the open requests, WebSockets and connections of a consumer or a route on
+// all nodes.
 
 import type { RouterContext } from '@koa/router'
 import { z } from 'zod'
@@ -36,7 +36,7 @@ interface EndRequestsOptions extends Pick<HistorySources, 'store' | 'changeLog'>
 
 interface Call {
   readonly kind: RequestOwner['kind']
-  /** Or the id. */
+  /** The name or the id. */
   readonly name: string
   readonly limitMs: number
 }
@@ -78,7 +78,7 @@ export function endRequestsRoute(options: EndRequestsOptions): AdminOperation {
       503: 'The database is unreachable, so a name cannot be looked up',
     },
     async handle(ctx) {
-      send(ctx, 200, await answer(ctx, options, await readCall(ctx)))
+      send(ctx, 200, await handleCall(ctx, options, await readCall(ctx)))
     },
   }
 }
@@ -92,7 +92,7 @@ async function readCall(ctx: RouterContext): Promise<Call> {
   return { kind, name: data[kind] as string, limitMs: data.timeout_ms }
 }
 
-async function answer(ctx: RouterContext, options: EndRequestsOptions, call: Call): Promise<EndedReport> {
+async function handleCall(ctx: RouterContext, options: EndRequestsOptions, call: Call): Promise<EndedReport> {
   const { kind, name, limitMs } = call
   const end = async (ids: string[]) => {
     const ended = await options.endRequests({ kind, ids }, limitMs)
@@ -100,8 +100,7 @@ async function answer(ctx: RouterContext, options: EndRequestsOptions, call: Cal
     setDeliveryHeaders(ctx, { ...ended, of: ended.nodes })
     return ended
   }
-  // An id works without the datastore and its log. An open request with that id shows that it is no typing
-  // error.
+  // An id works without the datastore and its log. An open request with that id shows that it is not a typo.
   const id = name.toLowerCase()
   const byId = isUuid(id) ? await end([id]) : undefined
   if (byId && hasEnded(byId)) return byId

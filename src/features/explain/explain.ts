@@ -1,4 +1,5 @@
-// `troop explain`: a worker answers, since it has the tables and the plugins of real requests.
+// `troop explain`. A worker thread computes the explanation, since it has the routing tables and plugins that
+// real requests use.
 
 import { z } from 'zod'
 import { reserved } from '../../admin/kong3/routes/plugin-routes.ts'
@@ -24,32 +25,32 @@ import { servesTraffic } from '../../settings/roles.ts'
 import type { Explain } from './routes.ts'
 import { explainRoute } from './routes.ts'
 
-/** A node without a proxy does not know this question. */
-const question = new QueryDefinition(
+/** A node without a proxy does not support this query. */
+const explainQuery = new QueryDefinition(
   'explain',
   requestToExplain.extend({ isReader: z.boolean().exactOptional() }),
   requestExplanation,
 )
 
-/** Comparing 100,000 routes beside traffic takes up to a second. */
+/** Comparing 100,000 routes while serving traffic takes up to a second. */
 const workerCall = { limitMs: 10_000, act: 'explain the request' }
 
 export const explain = defineFeature((node) => {
   const hasProxy = servesTraffic(node.setup.config)
-  /** If no node with a proxy answers, the explanation has no targets. */
-  const explain: Explain = async (asked) => {
-    const told = hasProxy ? undefined : await queryTrafficNode(node.agent.cluster, question, asked)
-    return told?.answer ?? explainHere(node, asked)
+  /** If no node with a proxy responds, the explanation has no targets. */
+  const explain: Explain = async (params) => {
+    const remote = hasProxy ? undefined : await queryTrafficNode(node.agent.cluster, explainQuery, params)
+    return remote?.answer ?? explainLocally(node, params)
   }
   return {
     explain,
-    answers: hasProxy ? question.handleWith(explain) : {},
+    answers: hasProxy ? explainQuery.handleWith(explain) : {},
     routes: () => reserved([explainRoute(explain)]),
   }
 })
 
 /** @throws {DoesNotExist} for an unknown consumer, {WorkerFailed} */
-async function explainHere(
+async function explainLocally(
   { agent, workers }: FeatureNode,
   { consumer, ...request }: RequestToExplain & ExplainCaller,
 ): Promise<RequestExplanation> {
@@ -58,7 +59,7 @@ async function explainHere(
   return workers.callOne('explain', [{ ...request, consumers, ports }], workerCall)
 }
 
-/** A name can mean a consumer of services, and one of the APIs of Kong 0.8. */
+/** A name can match both a gateway consumer and a consumer of the legacy Kong 0.8 APIs. */
 async function findConsumers(store: Store, name: string): Promise<ExplainedRequest['consumers']> {
   const find = async (entity: Table): Promise<Row | null> => {
     const withId = isUuid(name) ? await store.read(entity, { id: name }) : null

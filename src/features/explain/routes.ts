@@ -14,7 +14,7 @@ import {
 } from '../../reports/request-explanation.ts'
 
 /** @throws {DoesNotExist} for an unknown consumer */
-export type Explain = (question: RequestToExplain & ExplainCaller) => Promise<RequestExplanation>
+export type Explain = (request: RequestToExplain & ExplainCaller) => Promise<RequestExplanation>
 
 export function explainRoute(explain: Explain): AdminOperation {
   return {

@@ -1,4 +1,4 @@
-// Reports the keys of all nodes, and activates one if all of them have it.
+// Reports the keys of all nodes, and activates a key if all of them have it.
 
 import { z } from 'zod'
 import { type Actor, nameOfActor } from '../../base/actor.ts'
@@ -23,7 +23,7 @@ import type { ActivationReport, KeyringReport } from '../../reports/keyring.ts'
 
 export interface KeyringOperatorDeps {
   readonly database: Database
-  readonly cluster: Pick<Cluster, 'ask' | 'rotateKey'>
+  readonly cluster: Pick<Cluster, 'queryAll' | 'rotateKey'>
   /** Runs the activation in a child process. */
   readonly activateKey: (
     request: ActivationRequest,
@@ -33,21 +33,21 @@ export interface KeyringOperatorDeps {
   readonly logger: Logger
 }
 
-const answer = z.object({
+const keyringReply = z.object({
   ids: z.array(z.string()),
-  /** Those that the node declares. It may have plugins that the activating node lacks. */
+  /** The columns that the node declares as secret. It may have plugins that the activating node lacks. */
   columns: z.record(z.string(), z.record(z.string(), z.enum(['value', 'key']))),
 })
 
-const question = new QueryDefinition('keyring', z.object({}), answer)
+const keyringQuery = new QueryDefinition('keyring', z.object({}), keyringReply)
 
-type Answer = z.infer<typeof answer>
+type KeyringReply = z.infer<typeof keyringReply>
 
-/** By registered node; undefined for a node that does not answer, or is older than 0.5.0. */
-type NodeAnswers = ReadonlyMap<string, Answer | undefined>
+/** By registered node; undefined for a node that does not reply, or is older than 0.5.0. */
+type NodeReplies = ReadonlyMap<string, KeyringReply | undefined>
 
-export function keyringAnswers(keyring: Keyring, plugins: () => readonly Plugin[]): QueryHandlers {
-  return question.handleWith(() => ({ ids: keyring.ids, columns: sealedColumnsOf(plugins()) }))
+export function keyringHandlers(keyring: Keyring, plugins: () => readonly Plugin[]): QueryHandlers {
+  return keyringQuery.handleWith(() => ({ ids: keyring.ids, columns: sealedColumnsOf(plugins()) }))
 }
 
 export class KeyringOperator {
@@ -60,25 +60,27 @@ export class KeyringOperator {
 
   async report(): Promise<KeyringReport> {
     const { database } = this.#deps
-    const [{ active, position, neededUntil }, answers] = await Promise.all([
+    const [{ active, position, neededUntil }, replies] = await Promise.all([
       readKeyring(database),
-      this.#askNodes(),
+      this.#queryNodes(),
     ])
-    const held = new Map([...answers].map(([name, given]) => [name, given?.ids]))
-    const nodes = [...held.keys()]
-    const ids = new Set([active ?? [], ...neededUntil.keys(), ...held.values()].flatMap((some) => some ?? []))
+    const keyIdsByNode = new Map([...replies].map(([name, reply]) => [name, reply?.ids]))
+    const nodes = [...keyIdsByNode.keys()]
+    const ids = new Set(
+      [active ?? [], ...neededUntil.keys(), ...keyIdsByNode.values()].flatMap((idOrIds) => idOrIds ?? []),
+    )
     return {
       active,
       position,
       ids: database.keyring.ids,
       keys: [...ids].map((id) => ({
         id,
-        nodes: nodes.filter((name) => held.get(name)?.includes(id)),
+        nodes: nodes.filter((name) => keyIdsByNode.get(name)?.includes(id)),
         needed_until: neededUntil.get(id) ?? null,
       })),
       nodes,
-      unanswered: nodes.filter((name) => !held.get(name)),
-      rows: this.#running ? null : await countSealedRows(database, this.#columnsOf(answers)),
+      unanswered: nodes.filter((name) => !keyIdsByNode.get(name)),
+      rows: this.#running ? null : await countSealedRows(database, this.#columnsOf(replies)),
       activation: this.#running,
     }
   }
@@ -93,9 +95,9 @@ export class KeyringOperator {
       throw new ActivationRefused('another activation is in progress', 'wait for it to finish')
     this.#running = { key: keyId, done: 0, rows: null }
     try {
-      const answers = keyId === null ? new Map() : await this.#askNodes()
-      if (keyId !== null) this.#requireEverywhere(keyId, answers)
-      const request = { keyId, columns: this.#columnsOf(answers), actor }
+      const replies = keyId === null ? new Map() : await this.#queryNodes()
+      if (keyId !== null) this.#requireEverywhere(keyId, replies)
+      const request = { keyId, columns: this.#columnsOf(replies), actor }
       const { value: rows, ...committed } = await activateKey(request, (progress) => {
         this.#running &&= { key: keyId, ...progress }
       })
@@ -104,7 +106,7 @@ export class KeyringOperator {
       else logger.info('key of the keyring activated', fields)
       return { rows, written: { ...committed, rows: [] } }
     } catch (error) {
-      // After minutes, the caller may be gone.
+      // Logged, because the caller may have disconnected after minutes of waiting.
       logger.warn('activation of the keyring failed', { keyId, error })
       throw error
     } finally {
@@ -113,8 +115,8 @@ export class KeyringOperator {
   }
 
   /**
-   * Older dumps have the cluster's key in clear, or under a key that is being replaced.
-   * @returns false if it has failed
+   * Older dumps have the cluster's key in plaintext, or under a key that is being replaced.
+   * @returns false if the replacement has failed
    */
   async replaceClusterKey(): Promise<boolean> {
     const { cluster, logger } = this.#deps
@@ -128,23 +130,23 @@ export class KeyringOperator {
   }
 
   /** Returns the columns that any node declares. */
-  #columnsOf(answers: NodeAnswers): SealedColumns {
+  #columnsOf(replies: NodeReplies): SealedColumns {
     const all = { ...sealedColumnsOf(this.#deps.plugins()) }
-    for (const given of answers.values())
-      for (const [table, kinds] of Object.entries(given?.columns ?? {}))
+    for (const reply of replies.values())
+      for (const [table, kinds] of Object.entries(reply?.columns ?? {}))
         all[table] = { ...kinds, ...all[table] }
     return all
   }
 
-  #requireEverywhere(keyId: string, answers: NodeAnswers): void {
-    const held = [...answers].map(([name, given]) => [name, given?.ids] as const)
-    const lacking = held.filter(([, ids]) => ids && !ids.includes(keyId)).map(([name]) => name)
+  #requireEverywhere(keyId: string, replies: NodeReplies): void {
+    const keyIdsByNode = [...replies].map(([name, reply]) => [name, reply?.ids] as const)
+    const lacking = keyIdsByNode.filter(([, ids]) => ids && !ids.includes(keyId)).map(([name]) => name)
     if (lacking.length > 0)
       throw new ActivationRefused(
         `the key ${keyId} is missing on ${joinWithAnd(lacking)}`,
         'add it to keyring_keys on all nodes',
       )
-    const silent = held.filter(([, ids]) => !ids).map(([name]) => name)
+    const silent = keyIdsByNode.filter(([, ids]) => !ids).map(([name]) => name)
     if (silent.length > 0)
       throw new ActivationRefused(
         `${joinWithAnd(silent)} did not confirm the key ${keyId}`,
@@ -152,8 +154,8 @@ export class KeyringOperator {
       )
   }
 
-  async #askNodes(): Promise<NodeAnswers> {
-    const answers = await question.queryAll(this.#deps.cluster, {})
-    return new Map([...answers].sort(([a], [b]) => a.localeCompare(b)))
+  async #queryNodes(): Promise<NodeReplies> {
+    const replies = await keyringQuery.queryAll(this.#deps.cluster, {})
+    return new Map([...replies].sort(([a], [b]) => a.localeCompare(b)))
   }
 }

@@ -1,4 +1,5 @@
-// What `troop status` says about the keyring: keys that do not fit the datastore, and damaged rows.
+// The keyring problems that `troop status` reports: keys that do not match the datastore, and rows whose
+// secrets cannot be decrypted ("damaged" rows).
 
 import type { LogView } from '../../admin/server/log-view.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -17,11 +18,11 @@ import type { RowProblem } from '../../reports/row-problem.ts'
 export interface KeyringProblemsDeps {
   readonly keyring: Keyring
   readonly log: Pick<LogView, 'watch'>
-  /** Returns a row as the primary has it now, opened as far as possible. */
+  /** Returns a row as the primary has it now, decrypted as far as possible. */
   readonly read: (table: string, id: string) => Promise<Row | undefined>
-  /** While the datastore is away, the node may not know its active key. */
+  /** While the datastore is unreachable, the node may not have the current active key. */
   readonly isUnreachable: () => boolean
-  /** Returns the plugins for APIs, among which are the custom ones. */
+  /** Returns the plugins for Kong 0.8 APIs, which include the custom plugins. */
   readonly plugins: () => readonly Plugin[]
   readonly onNewProblem: () => void
   readonly clock: Clock
@@ -45,7 +46,7 @@ export class KeyringProblems {
 
   start(): void {
     const { keyring, log, onNewProblem } = this.#deps
-    // A node cannot open the event of a damaged row, so it loads all rows when one is replaced or deleted.
+    // A node cannot decrypt the event of a damaged row, so it loads all rows when one is replaced or deleted.
     this.#watch = log.watch({ apply: () => {}, onGap: () => void this.#recheck() })
     keyring.unopened.onNoted = () => {
       onNewProblem()
@@ -64,21 +65,21 @@ export class KeyringProblems {
     const { keyring } = this.#deps
     const subject = { entity: 'settings', id: 'keyring_keys', name: null, field: null, closes: false }
     const weak = keyring.ids
-      .filter((id) => isMadeUp(keyring.find(id)?.reveal() ?? ''))
+      .filter((id) => looksNonRandom(keyring.find(id)?.reveal() ?? ''))
       .map(
         (id) =>
           `the key ${id} is not random, so it can be guessed; rotate to a key from "troop keyring generate"`,
       )
-    const misfit = this.#findMisfit()
+    const mismatch = this.#findKeyMismatch()
     const critical = keyring.active !== undefined && !keyring.ids.includes(keyring.active.id)
     return [
-      ...(misfit ? [{ ...subject, critical, reason: misfit }] : []),
+      ...(mismatch ? [{ ...subject, critical, reason: mismatch }] : []),
       ...weak.map((reason) => ({ ...subject, reason })),
     ]
   }
 
-  /** Says how the keys in the settings differ from the active one. */
-  #findMisfit(): string | undefined {
+  /** Describes how the keys in the settings differ from the active one. */
+  #findKeyMismatch(): string | undefined {
     const { active, ids } = this.#deps.keyring
     const [first] = ids
     if (active && !ids.includes(active.id))
@@ -100,13 +101,16 @@ export class KeyringProblems {
       id: String(row.id),
       name: typeof row.name === 'string' ? row.name : null,
       field: sealed.column,
-      closes: this.#closes(table, row),
+      closes: this.#rejectsRequests(table, row),
       reason: `it ${whyUndecryptable(this.#deps.keyring, sealed)}; ${remedy}`,
     }
   }
 
-  /** The plugins of APIs and of consumers come from lookups, which refuse every damaged row. */
-  #closes(table: string, row: Row): boolean {
+  /**
+   * Returns true if requests that depend on the damaged row are rejected. The plugins of APIs and of
+   * consumers are read by lookups, which reject every damaged row.
+   */
+  #rejectsRequests(table: string, row: Row): boolean {
     if (table !== gatewayTables.plugins.name || row.consumer) return table !== 'cluster'
     const plugin = routePlugins(this.#deps.plugins()).find(({ name }) => name === row.name)
     return row.enabled !== false && (!plugin || mayEnforce(plugin, row.config as Row))
@@ -125,21 +129,24 @@ export class KeyringProblems {
   async #recheck(): Promise<void> {
     const { keyring, read } = this.#deps
     for (const noted of keyring.unopened.all) {
-      // A row that cannot be read stays noted.
+      // A row that cannot be read stays on the list.
       const row = await read(noted.table, String(noted.row.id)).catch(() => noted.row)
       if (!row || !findSealed(row)) keyring.unopened.forget(noted)
     }
   }
 }
 
-/** Returns the name that reports have for a table. */
+/** Returns the name that reports use for a table. */
 function entityOf(table: string): string {
   const isOfApis = table === apiPlugin.name || Object.hasOwn(secretColumns, table)
   return isOfApis ? `api_${table}` : table.replace(/^gateway_/, '')
 }
 
-/** Finds repeated bytes, an encoded text, and words. Hardly one random key in a million looks like these. */
-function isMadeUp(key: string): boolean {
+/**
+ * Detects a key that is not random: repeated bytes, encoded text, or words. Hardly one random key in a
+ * million looks like these.
+ */
+function looksNonRandom(key: string): boolean {
   const bytes = Buffer.from(key, 'base64')
   const isWords = [/[a-z]/g, /[A-Z]/g].some((letter) => (key.match(letter)?.length ?? 0) > 33)
   return new Set(bytes).size < 20 || bytes.every((byte) => byte < 0x80) || isWords

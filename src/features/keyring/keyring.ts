@@ -1,11 +1,12 @@
-// The keyring as an operator meets it: the keys of all nodes, their activation, and damaged rows.
+// The operator's view of the keyring, which encrypts stored secrets: the keys of all nodes, their activation,
+// and damaged rows.
 
 import type { RouteContext } from '../../admin/kong3/admin.ts'
 import type { FeatureNode } from '../../node/steps/feature.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { configFiles } from '../config-files/config-files.ts'
 import { problems } from '../problems/problems.ts'
-import { KeyringOperator, keyringAnswers } from './keyring-operator.ts'
+import { KeyringOperator, keyringHandlers } from './keyring-operator.ts'
 import { KeyringProblems } from './keyring-problems.ts'
 import { keyringRoutes } from './routes.ts'
 
@@ -32,7 +33,7 @@ function createKeyring({ setup, services, lifecycle, agent, datastore, features 
       plugins,
       logger: services.logger.scope('node'),
     })
-  const found = new KeyringProblems({
+  const keyringProblems = new KeyringProblems({
     keyring: keys,
     log: agent.events,
     read: datastore.suspects.readOne,
@@ -43,10 +44,10 @@ function createKeyring({ setup, services, lifecycle, agent, datastore, features 
   })
   return {
     keys,
-    answers: keyringAnswers(keys, plugins),
+    answers: keyringHandlers(keys, plugins),
     routes: (admin: RouteContext) => (operator ? keyringRoutes(operator, admin) : []),
-    problems: () => found.problems,
+    problems: () => keyringProblems.problems,
     status: async () => (keys.active ? { activeKey: keys.active.id } : {}),
-    start: () => lifecycle.resources.use('problems of the keyring', found).start(),
+    start: () => lifecycle.resources.use('problems of the keyring', keyringProblems).start(),
   }
 }

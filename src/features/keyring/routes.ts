@@ -1,4 +1,5 @@
-// /keyring: the keys that seal secrets, and the one operation that switches on, rotates and switches off.
+// /keyring: the keys that seal (encrypt) secrets, and the single operation that enables, rotates or disables
+// encryption.
 
 import { z } from 'zod'
 import { writeHeaders } from '../../admin/kong3/entity-routes.ts'

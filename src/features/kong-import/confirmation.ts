@@ -1,4 +1,5 @@
-// Finds out from heartbeats whether nodes have a change that a process outside the cluster has written.
+// Checks in the nodes' heartbeats whether they have applied a change that a process outside the cluster has
+// written.
 import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import type { Committed, Database } from '../../datastore/postgres/database.ts'
@@ -7,7 +8,7 @@ const pollMs = 250
 
 /**
  * Returns the names of the nodes that have not confirmed the change in time. Never rejects, since the change
- * is made.
+ * is already committed.
  */
 export async function waitForNodes(
   database: Database,
@@ -15,8 +16,9 @@ export async function waitForNodes(
   clock: Clock,
   limitMs: number,
 ): Promise<string[]> {
-  // A new node loads the change before it serves, unless it is a sponsored data plane. A known node that
-  // registers anew may be its sponsor. A node that has left by itself serves nothing.
+  // A new node loads the change before it serves, unless it is a sponsored data plane (one that a control
+  // plane admitted during an outage). A known node that registers again may be that sponsor. A node that has
+  // left by itself serves nothing. The column `life` is the log position of a node's registration.
   const states = sql<{ name: string; isConfirmed: boolean; isNew: boolean | null }>`
     select name, life > ${position} and role = 'data_plane' as "isNew",
       coalesce(applied >= ${position}, false) or (status = 'left' and forced_at is null) as "isConfirmed"

@@ -1,8 +1,9 @@
-// Finds the differences from Kong that a stored row reveals. Those of plugins are in plugin-differences.ts.
+// Finds the differences from Kong that a stored row reveals. The differences for plugins are in
+// plugin-differences.ts.
 import { type Json, type JsonObject, memberAt, type Row, stringsIn } from '../../base/json.ts'
 import { tokensOf } from '../../model/regex/regex-tokens.ts'
 import { listsOnlyStreams } from '../../model/stream-plugins.ts'
-import { type Differences, findPluginDifferences, hasText, ofCode } from './plugin-differences.ts'
+import { type Differences, findPluginDifferences, hasMatch, luaCodeDifference } from './plugin-differences.ts'
 
 export interface DifferenceOptions {
   /** The setting `proxy.upstream_verify`. */
@@ -13,26 +14,26 @@ export interface DifferenceOptions {
 
 const authority = 'proxy.upstream_certificate_authority'
 
-/** The hosts of providers, whose certificates come from public authorities. */
-const hosted =
+/** The hosts of cloud and AI providers, whose certificates come from public authorities. */
+const providerHost =
   /^(?:https:\/\/)?[^/]*\.(?:(?:amazonaws|anthropic|azure|googleapis|openai)\.com|mistral\.ai)(?:[:/]|$)/i
 
 const byEntity: Readonly<Record<string, (row: Row, options: DifferenceOptions) => Differences>> = {
   services: ({ protocol, tls_verify }, { verifiesTls }) => [
     verifiesTls &&
       tls_verify === null &&
-      hasText(protocol, /^(?:https|grpcs|tls)$/) &&
+      hasMatch(protocol, /^(?:https|grpcs|tls)$/) &&
       'tls_verify is not set, so Troop verifies their certificates whereas Kong did not by default; ' +
         `for a private CA, set ca_certificates or ${authority}`,
-    hasText(protocol, /^grpc/) &&
+    hasMatch(protocol, /^grpc/) &&
       'write_timeout has no effect on gRPC, and errors have different gRPC statuses',
   ],
-  routes: ofRoute,
-  upstreams: ofUpstream,
+  routes: routeDifferences,
+  upstreams: upstreamDifferences,
   targets: ({ weight }) => [
     weight === 0 && 'with weight 0, a target gets no requests even if all others fail',
   ],
-  plugins: ofPlugin,
+  plugins: pluginDifferences,
 }
 
 export function findDifferences(entity: string, row: Row, options: DifferenceOptions): string[] {
@@ -40,11 +41,11 @@ export function findDifferences(entity: string, row: Row, options: DifferenceOpt
   return found.filter((text) => typeof text === 'string').filter(Boolean)
 }
 
-function ofRoute(route: Row): Differences {
+function routeDifferences(route: Row): Differences {
   const { hosts, paths, methods, headers, snis, protocols, expression, regex_priority, strip_path } = route
   const regexes = stringsIn(paths).filter((path) => path.startsWith('~'))
   const conditions = [hosts, paths, methods, headers, snis].filter((one) => stringsIn(one).length > 0)
-  const isStream = hasText(protocols, /^(?:tcp|tls)/)
+  const isStream = hasMatch(protocols, /^(?:tcp|tls)/)
   return [
     regexes.length > 0 &&
       regex_priority !== 0 &&
@@ -54,15 +55,15 @@ function ofRoute(route: Row): Differences {
       'with four or more conditions, exact hosts and regular expressions still rank first',
     Array.isArray(hosts) && hosts.length === 0 && "an empty hosts list does not raise the route's rank",
     regexes.some(hasAlternatives) && 'each alternative in a path regex matches only at the start of the path',
-    hasText(expression, /net\.dst\.port/) && "net.dst.port is the listener's port, not the one in Host",
+    hasMatch(expression, /net\.dst\.port/) && "net.dst.port is the listener's port, not the one in Host",
     strip_path &&
-      hasText(expression, /http\.path\s*(?:=\^|~\s*(?:r#)?"[^^])/) &&
+      hasMatch(expression, /http\.path\s*(?:=\^|~\s*(?:r#)?"[^^])/) &&
       'strip_path only removes a match at the start of the path',
     !expression &&
       String(protocols) === 'http' &&
       "HTTPS requests match too, unlike with Kong's router_flavor expressions",
     isStream && "a connection must match the route's protocols and snis",
-    !isStream && hasText(snis, /./) && 'a request with a different server name receives a 421',
+    !isStream && hasMatch(snis, /./) && 'a request with a different server name receives a 421',
   ]
 }
 
@@ -75,7 +76,7 @@ function hasAlternatives(regex: string): boolean {
   })
 }
 
-function ofUpstream(upstream: Row): Differences {
+function upstreamDifferences(upstream: Row): Differences {
   const { algorithm, hash_on, hash_on_header, hash_fallback_header, healthchecks } = upstream
   const isOn = (...paths: string[]) => paths.some((path) => memberAt(healthchecks, path.split('.')))
   const isActive = isOn('active.healthy.interval', 'active.unhealthy.interval')
@@ -86,28 +87,29 @@ function ofUpstream(upstream: Row): Differences {
     isPassive && 'passive health checks count one failure per request, including refused connections',
     isPassive && !isActive && 'trial requests restore an unhealthy target',
     isActive && 'active health checks send probes of every type, even where Kong sent none',
-    hasText(algorithm, /latency|least/) && 'open requests are counted per node, and affect target selection',
+    hasMatch(algorithm, /latency|least/) && 'open requests are counted per node, and affect target selection',
     hash_on !== 'none' &&
       'hashing may select different targets, e.g. for SRV records, empty values or hidden credentials',
-    hasText(hash_on_header ?? hash_fallback_header, /-/) &&
+    hasMatch(hash_on_header ?? hash_fallback_header, /-/) &&
       'a header whose name contains - is hashed, whereas Kong never found it',
   ]
 }
 
-function ofPlugin(row: Row, { verifiesTls, customPlugins }: DifferenceOptions): Differences {
+function pluginDifferences(row: Row, { verifiesTls, customPlugins }: DifferenceOptions): Differences {
   const { name, config, service } = row
-  const isOwn = (address: Json | undefined) => typeof address === 'string' && !hosted.test(address)
+  const isSelfHosted = (address: Json | undefined) =>
+    typeof address === 'string' && !providerHost.test(address)
   const url = memberAt(config, ['model', 'options', 'upstream_url'])
-  if (customPlugins.has(name)) return [ofCode]
+  if (customPlugins.has(name)) return [luaCodeDifference]
   return [
     name === 'aws-lambda' &&
       !memberAt(config, ['disable_https']) &&
-      isOwn(memberAt(config, ['host'])) &&
+      isSelfHosted(memberAt(config, ['host'])) &&
       'config.host: Troop verifies its certificate whereas Kong did not; for a private CA, set ' +
         `${authority}`,
     verifiesTls &&
-      hasText(url, /^https:/i) &&
-      isOwn(url) &&
+      hasMatch(url, /^https:/i) &&
+      isSelfHosted(url) &&
       'Troop verifies the certificate of upstream_url whereas Kong did not by default; for a private ' +
         `CA, set ${authority}, or give the route's service the protocol https and ca_certificates`,
     service != null &&

@@ -1,7 +1,7 @@
 // Errors of the import from Kong. After each of them, nothing is imported.
 import { TroopError } from '../../base/errors.ts'
 
-/** The database has no tables of Kong 3, or has them in several schemas. */
+/** The database has no Kong 3 tables, or has them in several schemas. */
 export class KongNotFound extends TroopError {
   constructor(message: string, hint: string) {
     super('kong-not-found', message, { hint })

@@ -1,4 +1,5 @@
-// The record of the last import, by which a start tells whether either side has changed since.
+// The record of the last import from Kong. At startup, a node uses it to detect whether Kong's tables or the
+// gateway have changed since.
 import { type RawBuilder, sql } from 'kysely'
 import { type AnyDatabase, queryOneRow } from '../../datastore/postgres/migration-session.ts'
 import { importedTables } from '../../node/host/plugins.ts'
@@ -8,7 +9,7 @@ import type { Plugin } from '../../plugins/api/plugin.ts'
 export interface ImportRecord {
   /** The schema of Kong's tables; null if they are in another database. */
   readonly schema: string | null
-  /** The digest of Kong's entities; null if they had changed before the record was made. */
+  /** The digest of Kong's entities; null if they had changed before the record was written. */
   readonly kong: string | null
   /** The digest of the gateway's entities; null after an import by 0.4.0, which left no record. */
   readonly own: string | null
@@ -17,7 +18,10 @@ export interface ImportRecord {
 /** The digest of tables without rows. */
 export const emptyDigest = ''
 
-/** Selects a digest that any change of a row alters, and an empty table does not. It runs on Postgres 9.5. */
+/**
+ * Selects a digest that changes whenever a row changes. Empty tables do not affect it. It runs on Postgres
+ * 9.5.
+ */
 export function digestQuery(tables: readonly string[], schema?: string): RawBuilder<{ digest: string }> {
   const parts = tables.toSorted().map(
     (name) => sql`(select ${sql.lit(`${name}:`)} || count(*) || ':' || sum(hashtext(row_to_json(t)::text))
@@ -26,21 +30,21 @@ export function digestQuery(tables: readonly string[], schema?: string): RawBuil
   return sql`select concat_ws(' ', variadic array[${sql.join(parts)}]::text[]) as digest`
 }
 
-/** Returns the tables that had rows when the digest was made. */
+/** Returns the tables that had rows when the digest was computed. */
 export function tablesOfDigest(digest: string): string[] {
   return digest.split(/:\d+:-?\d+ ?/).filter(Boolean)
 }
 
-/** The tables of the gateway's entities, in the order that references need. */
-export function ownTables(plugins: readonly Plugin[]): string[] {
+/** The tables of the gateway's entities, with referenced tables first. */
+export function gatewayTableNames(plugins: readonly Plugin[]): string[] {
   return importedTables(plugins).map(({ name }) => name)
 }
 
-export async function ownDigest(db: AnyDatabase, plugins: readonly Plugin[]): Promise<string> {
-  return (await queryOneRow(db, digestQuery(ownTables(plugins)))).digest
+export async function gatewayDigest(db: AnyDatabase, plugins: readonly Plugin[]): Promise<string> {
+  return (await queryOneRow(db, digestQuery(gatewayTableNames(plugins)))).digest
 }
 
-/** @param schema  of the gateway. Default: that of the session. */
+/** @param schema  the gateway's schema. Default: the session's schema. */
 export function recordQuery(schema?: string): RawBuilder<{ detail: ImportRecord }> {
   const notes = schema === undefined ? sql.id('datastore_notes') : sql.id(schema, 'datastore_notes')
   return sql`select detail from ${notes} where name = 'imported'`
@@ -50,7 +54,7 @@ export async function readRecord(db: AnyDatabase): Promise<ImportRecord | undefi
   return (await recordQuery().execute(db)).rows[0]?.detail
 }
 
-/** Keeps a record that exists. */
+/** Does nothing if a record already exists. */
 export async function addRecord(db: AnyDatabase, record: ImportRecord): Promise<void> {
   await sql`insert into datastore_notes (name, detail) values ('imported', ${JSON.stringify(record)})
     on conflict do nothing`.execute(db)

@@ -1,5 +1,5 @@
-// Gathers the rows of an import for the checks of entities that cannot work, which compare rows with each
-// other.
+// Collects the rows of an import for the checks that compare rows with each other to find entities that
+// cannot work.
 import type { Row } from '../../base/json.ts'
 import { describeWarning } from '../../model/checks/warnings.ts'
 import type { GatewayModel } from '../../model/model.ts'
@@ -11,7 +11,7 @@ import { labelOf } from './row-conversion.ts'
 export class ImportedRows {
   readonly #entities = new Map<Row, Entity>()
 
-  /** Keeps only rows that a node has in memory too. The plugins of consumers can be millions. */
+  /** Keeps only rows that a node has in memory too. There can be millions of consumer plugins. */
   add(entity: Entity, row: Row): void {
     if (!row.consumer && checkedKinds.some((kind) => kind === entity.name)) this.#entities.set(row, entity)
   }

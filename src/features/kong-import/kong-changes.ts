@@ -22,7 +22,7 @@ export interface Comparison {
   readonly lacksTables: boolean
 }
 
-interface Reading {
+interface CompareOptions {
   readonly plugins: readonly Plugin[]
   readonly services: SystemServices
 }
@@ -32,8 +32,12 @@ interface Reading {
  * @param only  the schema of a gateway. Default: all in Kong's database.
  * @throws {KongNotFound} {KongUnreadable}
  */
-export function compareWithKong(source: KongSource, reading: Reading, only?: string): Promise<Comparison[]> {
-  const model = new GatewayModel({ plugins: pluginTypes(reading.plugins), ...reading.services })
+export function compareWithKong(
+  source: KongSource,
+  options: CompareOptions,
+  only?: string,
+): Promise<Comparison[]> {
+  const model = new GatewayModel({ plugins: pluginTypes(options.plugins), ...options.services })
   return withKongSnapshot(source, async (snapshot) => {
     const [{ ofTroop }] = (await snapshot.query(sql.raw(schemasQuery))) as [Schemas]
     const gateways = only === undefined ? ofTroop : [only]
@@ -83,9 +87,9 @@ async function findRecord(
 
 /**
  * Version 0.4.0 left no record. Its import is the oldest transaction that wrote a row with one of Kong's ids.
- * Kong has changed if it has a row of a later transaction, or lacks a row of the import. A restore renumbers
- * the transactions, so the result may lead to a warning, but never to an import.
- * @returns null if the gateway has no row of Kong
+ * Kong has changed if it has a row from a later transaction, or lacks a row of the import. A restore
+ * renumbers the transactions, so the result may lead to a warning, but never to an import.
+ * @returns null if the gateway has none of Kong's rows
  */
 async function inferChange(
   snapshot: KongSnapshot,

@@ -1,4 +1,4 @@
-// The import from Kong's tables at a start, and the warning if they change later (DESIGN.md).
+// The import from Kong's tables at startup, and the warning if they change later (DESIGN.md).
 
 import { defineFeature } from '../../node/steps/feature.ts'
 import type { FeaturePart } from '../../node/steps/feature-part.ts'

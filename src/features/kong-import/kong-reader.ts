@@ -1,12 +1,13 @@
-// Reads and checks all entities of a snapshot. An import and its dry run differ only in who takes the rows.
+// Reads and checks all entities of a snapshot. An import and its dry run differ only in what is done with the
+// rows.
 import type { Row } from '../../base/json.ts'
 import { workspace } from '../../model/logged-row.ts'
 import type { GatewayModel } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
-import type { Forecast } from './forecast.ts'
 import { ImportedRows } from './imported-rows.ts'
 import type { KongSnapshot, KongTable } from './kong-snapshot.ts'
 import { convertRow, labelOf } from './row-conversion.ts'
+import type { RuntimeWarnings } from './runtime-warnings.ts'
 import { planTables, type TablePlan } from './table-plan.ts'
 
 export interface Finding {
@@ -24,7 +25,7 @@ export interface Inventory {
 
 export interface ReaderOptions {
   readonly model: GatewayModel
-  readonly forecast: Forecast
+  readonly runtimeWarnings: RuntimeWarnings
   /** The names of the plugins in Lua. */
   readonly luaPlugins: ReadonlySet<unknown>
   readonly onFinding: (finding: Finding) => void
@@ -35,7 +36,7 @@ export interface ReaderOptions {
 /** Kong Enterprise keeps the login of each administrator as a consumer of this type. */
 const administratorType = 2
 
-/** The shipped plugins that send the workspace's id, or run Lua that can read it. */
+/** The built-in plugins that send the workspace's id, or run Lua that can read it. */
 const workspaceReaders = /^(?:statsd|syslog|loggly|(?:file|http|tcp|udp)-log|(?:pre|post)-function)$/
 
 export class KongReader {
@@ -43,8 +44,8 @@ export class KongReader {
   readonly #options: ReaderOptions
   readonly #administrators = new Set<unknown>()
   readonly #imported = new ImportedRows()
-  /** The id of Kong's workspace, until a warning has named it. */
-  #formerWorkspace: string | undefined
+  /** The id of Kong's workspace, until a warning has reported it. */
+  #kongWorkspaceId: string | undefined
   #errors = 0
   #warnings = 0
 
@@ -53,9 +54,9 @@ export class KongReader {
     this.#options = options
   }
 
-  /** Goes on after an error, so that one run names all of them. */
+  /** Continues after an error, so that one run reports all errors. */
   async read(): Promise<Inventory> {
-    const { model, forecast, take } = this.#options
+    const { model, runtimeWarnings, take } = this.#options
     const tables = await this.#snapshot.tables()
     const plan = planTables(model.entities.values(), tables)
     await this.#checkWorkspaces(tables)
@@ -71,38 +72,38 @@ export class KongReader {
         await take?.(entity, this.#errors === 0 ? rows : [])
       }
     }
-    for (const warning of await forecast.summarize()) this.#report('warn', warning)
+    for (const warning of await runtimeWarnings.summarize()) this.#report('warn', warning)
     for (const warning of this.#imported.findWarnings(model)) this.#report('warn', warning)
-    for (const warning of forecast.listDifferences()) this.#report('warn', warning)
+    for (const warning of runtimeWarnings.listDifferences()) this.#report('warn', warning)
     return { counts, errors: this.#errors, warnings: this.#warnings }
   }
 
-  /** In one gateway, the keys of one workspace would open the routes of all others. */
+  /** In one gateway, the keys of one workspace would grant access to the routes of all others. */
   async #checkWorkspaces(tables: readonly KongTable[]): Promise<void> {
     const table = tables.find(({ name }) => name === 'workspaces')
     const count = table ? await this.#snapshot.count(table) : 0
     if (count > 1) this.#report('error', `workspaces: Kong has ${count}, and Troop cannot keep them separate`)
-    if (count === 1) this.#formerWorkspace = await this.#snapshot.idOf('workspaces', 'name', workspace.name)
+    if (count === 1) this.#kongWorkspaceId = await this.#snapshot.idOf('workspaces', 'name', workspace.name)
   }
 
   #checkWorkspaceId(plugins: readonly Row[]): void {
     const readsId = ({ name, enabled }: Row) =>
       enabled && (workspaceReaders.test(String(name)) || this.#options.luaPlugins.has(name))
-    if (!this.#formerWorkspace || !plugins.some(readsId)) return
-    const change = `from ${this.#formerWorkspace} to ${workspace.id}`
+    if (!this.#kongWorkspaceId || !plugins.some(readsId)) return
+    const change = `from ${this.#kongWorkspaceId} to ${workspace.id}`
     this.#report('warn', `workspaces: the id changes ${change} in log records, statsd's metrics and Lua`)
-    this.#formerWorkspace = undefined
+    this.#kongWorkspaceId = undefined
   }
 
-  async #checkOtherTables({ left, unknown }: TablePlan): Promise<void> {
-    for (const { table, effect } of left)
+  async #checkOtherTables({ skipped, unknown }: TablePlan): Promise<void> {
+    for (const { table, effect } of skipped)
       if (await this.#snapshot.count(table)) this.#report('warn', `${table.name}: not imported; ${effect}`)
     for (const table of unknown)
       if (await this.#snapshot.count(table))
         this.#report('error', `${table.name}: the table has rows, and this gateway has no such entity`)
   }
 
-  /** The passwords and keys of administrators must not open routes. */
+  /** The passwords and keys of administrators must not grant access to routes. */
   #withoutAdministrators(entity: Entity, batch: readonly Row[]): Row[] {
     if (entity.name !== 'consumers') return batch.filter((row) => !this.#administrators.has(row.consumer_id))
     for (const row of batch.filter(({ type }) => type === administratorType)) {
@@ -119,7 +120,7 @@ export class KongReader {
       const result = await convertRow(this.#options.model, entity, row, this.#snapshot, isLuaPlugin)
       if ('fault' in result) this.#report('error', `${labelOf(entity, row)}: ${result.fault}`)
       else {
-        const warnings = [...result.warnings, ...this.#options.forecast.add(entity, result.stored)]
+        const warnings = [...result.warnings, ...this.#options.runtimeWarnings.add(entity, result.stored)]
         for (const warning of warnings) this.#report('warn', `${labelOf(entity, row)}: ${warning}`)
         this.#imported.add(entity, result.stored)
         rows.push(result.stored)

@@ -22,7 +22,7 @@ export interface KongTable {
 }
 
 /** A batch of certificates, the largest rows, takes a few megabytes. */
-const rowsAtOnce = 1000
+const batchRows = 1000
 
 /** One fetch may have to pass over millions of expired tokens. */
 export const readLimitMs = 120_000
@@ -76,7 +76,7 @@ export class KongSnapshot implements References {
     )
   }
 
-  /** Asks the catalog, since `information_schema` hides the tables that the user may not read. */
+  /** Queries the system catalog, since `information_schema` hides the tables that the user may not read. */
   tables(schema = this.schema): Promise<KongTable[]> {
     const tables = sql<KongTable>`
       select relname as name,
@@ -94,18 +94,21 @@ export class KongSnapshot implements References {
 
   /** Counts the rows that have not expired. */
   async count(table: KongTable): Promise<number> {
-    const [row] = await query(this.#read, sql<{ count: number }>`select count(*) from ${this.#live(table)}`)
+    const [row] = await query(
+      this.#read,
+      sql<{ count: number }>`select count(*) from ${this.#unexpiredRows(table)}`,
+    )
     return row?.count ?? 0
   }
 
   /** Yields the rows that have not expired. Read one table to its end before the next. */
   async *batches(table: KongTable): AsyncIterable<readonly Row[]> {
-    const rows = sql`select row_to_json(kong_row) as image from ${this.#live(table)}`
+    const rows = sql`select row_to_json(kong_row) as image from ${this.#unexpiredRows(table)}`
     await query(this.#read, sql`declare kong_rows no scroll cursor for ${rows}`)
     for (;;) {
-      const batch = await query(this.#read, sql<{ image: Row }>`fetch ${sql.lit(rowsAtOnce)} from kong_rows`)
+      const batch = await query(this.#read, sql<{ image: Row }>`fetch ${sql.lit(batchRows)} from kong_rows`)
       if (batch.length > 0) yield batch.map(({ image }) => image)
-      if (batch.length < rowsAtOnce) break
+      if (batch.length < batchRows) break
     }
     await query(this.#read, sql`close kong_rows`)
   }
@@ -128,7 +131,7 @@ export class KongSnapshot implements References {
     return (await query(this.#read, values)).map(({ found }) => found)
   }
 
-  #live({ name, columns }: KongTable): RawBuilder<unknown> {
+  #unexpiredRows({ name, columns }: KongTable): RawBuilder<unknown> {
     const isLive = columns.includes('ttl') ? sql`ttl is null or ttl > now()` : sql`true`
     return sql`${this.#table(name)} kong_row where ${isLive}`
   }

@@ -1,5 +1,6 @@
-// Decides whether a gateway beside Kong's tables imports them by itself, and warns if it lacks what they
-// have. Every start loads this file, so it loads the import only on demand. The migrations must have run.
+// Decides whether a gateway that shares its database with Kong's tables imports them automatically, and warns
+// if the gateway lacks some of their content. This file is loaded at every startup, so it loads the import
+// code only on demand. The migrations must have run.
 import { sql } from 'kysely'
 import { codeOf, describeError } from '../../base/errors.ts'
 import { isAgreed } from '../../datastore/postgres/agreement.ts'
@@ -12,18 +13,18 @@ import type { Transfer } from './transfer.ts'
 
 export type ImportOptions = Omit<Transfer, 'source' | 'config' | 'onFinding' | 'replaces'>
 
-/** Says that the gateway lacks something of Kong's tables. */
+/** Reports that the gateway lacks some content of Kong's tables. */
 export interface Difference {
   readonly warning: string
   /** The record of the import, if Kong's tables have changed since. */
-  readonly outdated?: ImportRecord
-  /** True if the record and Kong's tables are complete enough for a start to repeat the import. */
+  readonly staleRecord?: ImportRecord
+  /** True if the record and Kong's tables are complete enough to repeat the import at startup. */
   readonly isRepeatable?: boolean
 }
 
 const remedy = 'to import the configuration, run "troop config import-kong"'
 
-const waysToSettle =
+const resolutionHint =
   '"troop config import-kong --replace" replaces all of the gateway\'s entities with Kong\'s, and ' +
   'TROOP_KONG_IMPORT=false keeps them without a warning'
 
@@ -31,13 +32,16 @@ const waysToSettle =
 const hasRunningNodes = sql<boolean>`exists (
   select from nodes where status <> 'left' and last_seen > clock_timestamp() - interval '30 s')`
 
-/** The log is complete and has no entity. This also holds after a refusal by 0.4.0, which left no note. */
+/**
+ * The log is complete and has no entity. This also holds after an import that 0.4.0 rejected, since that
+ * version left no note.
+ */
 const isUnused = sql<boolean>`(exists (select from events where position = 0)
   and not exists (select from events where body::jsonb ->> 'entity' not in ('log', 'nodes')))`
 
 /**
  * Call it before a node registers, and before a start script writes to the gateway.
- * @returns the warning that it has reported, if the gateway still lacks something of Kong's tables
+ * @returns the warning that it has reported, if the gateway still lacks some content of Kong's tables
  * @throws see `takeOver`
  */
 export async function importIfDue(
@@ -45,14 +49,14 @@ export async function importIfDue(
   config: Config,
   options: ImportOptions,
 ): Promise<string | undefined> {
-  if (!(await heedsKong(database, config))) return undefined
+  if (!(await tracksKongTables(database, config))) return undefined
   const takeOver = async (replaces?: ImportRecord) =>
-    (await import('./takeover.ts')).takeOver(database, { ...options, config, replaces })
-  if (importsByItself(config)) await waitForOtherCluster(database.primary, options.services.clock)
+    (await import('./takeover.ts')).autoImport(database, { ...options, config, replaces })
+  if (importsAutomatically(config)) await waitForOtherCluster(database.primary, options.services.clock)
   if ((await isImportDue(database, config)) && (await takeOver())) return undefined
   let difference = await findDifference(database, options)
-  if (difference?.isRepeatable && importsByItself(config) && (await isAlone(database))) {
-    if (await takeOver(difference.outdated)) return undefined
+  if (difference?.isRepeatable && importsAutomatically(config) && (await isOnlyNode(database))) {
+    if (await takeOver(difference.staleRecord)) return undefined
     // A node that starts at the same time may have imported the changes.
     difference = await findDifference(database, options)
   }
@@ -60,30 +64,30 @@ export async function importIfDue(
   return difference?.warning
 }
 
-/** True if the gateway lies beside Kong's tables, and is not told to ignore them. */
-export async function heedsKong(database: Database, config: Config): Promise<boolean> {
+/** True if the gateway shares its database with Kong's tables, and is not configured to ignore them. */
+export async function tracksKongTables(database: Database, config: Config): Promise<boolean> {
   return config.kong_import && (await database.placement()).avoided !== undefined
 }
 
 /** The first import stays due however often it has failed. It writes only to a gateway without entities. */
 export async function isImportDue(database: Database, config: Config): Promise<boolean> {
-  if (!importsByItself(config) || !(await heedsKong(database, config))) return false
+  if (!importsAutomatically(config) || !(await tracksKongTables(database, config))) return false
   const query = sql<{ isDue: boolean }>`
     select not (${isAgreed} or ${hasRoutes} or ${hasNote('other-cluster')})
       and (${hasNote('import-refused')} or (${isUnused} and not ${hasNote('imported')})) as "isDue"`
   return (await queryOneRow(database.primary, query)).isDue
 }
 
-/** Reads all of Kong's entities, unless the import was refused or came from another database. */
+/** Reads all of Kong's entities, unless the import was rejected or came from another database. */
 export async function findDifference(
   database: Database,
   options: Pick<ImportOptions, 'plugins' | 'services'>,
 ): Promise<Difference | undefined> {
   const { primary } = database
   if ((await readExpectations(primary)).includes('import-refused')) {
-    // Without routes, the node is not ready and says why.
+    // Without routes, the node is not ready and reports why.
     if (!(await isConfigured(database))) return undefined
-    return { warning: `the import from Kong was refused, so its entities may be missing; ${waysToSettle}` }
+    return { warning: `the import from Kong was refused, so its entities may be missing; ${resolutionHint}` }
   }
   const stored = await readRecord(primary)
   if (stored?.schema === null) return undefined
@@ -94,8 +98,8 @@ export async function findDifference(
     if (found && !stored) await addRecord(primary, found.record)
     if (!found?.hasChanged) return undefined
     return {
-      warning: `Kong's tables have changed since the import, so a key that Kong has revoked may work here; ${waysToSettle}`,
-      outdated: found.record,
+      warning: `Kong's tables have changed since the import, so a key that Kong has revoked may work here; ${resolutionHint}`,
+      staleRecord: found.record,
       isRepeatable: found.record.own !== null && !found.lacksTables,
     }
   } catch (error) {
@@ -105,7 +109,10 @@ export async function findDifference(
   }
 }
 
-/** Says nothing once the gateway has a route or an API. */
+/**
+ * Warns that the gateway is empty although Kong's tables exist. Reports nothing once the gateway has a route
+ * or an API.
+ */
 export async function reportKongTables(
   database: Database,
   { services, report }: Pick<ImportOptions, 'services' | 'report'>,
@@ -122,11 +129,11 @@ export async function reportKongTables(
   })
 }
 
-function importsByItself(config: Config): boolean {
+function importsAutomatically(config: Config): boolean {
   return config.kong_env && appliedNames(config).length === 0
 }
 
-async function isAlone({ primary }: Database): Promise<boolean> {
+async function isOnlyNode({ primary }: Database): Promise<boolean> {
   return (await sql`select where not ${hasRunningNodes}`.execute(primary)).rows.length > 0
 }
 

@@ -1,4 +1,5 @@
-// Keeps the warning about Kong's tables up to date while a node runs, since a Kong may still write to them.
+// Keeps the warning about Kong's tables up to date while a node runs, since a Kong node may still write to
+// them.
 import { sql } from 'kysely'
 import { every, type Loop } from '../../base/loop.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
@@ -8,7 +9,7 @@ import type { SystemServices } from '../../node/host/datastore.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
 import type { Config } from '../../settings/config.ts'
-import { findDifference, heedsKong } from './kong-tables.ts'
+import { findDifference, tracksKongTables } from './kong-tables.ts'
 
 export interface KongWatcherDeps {
   readonly database: Database
@@ -23,7 +24,7 @@ const intervalMs = 10_000
 /** A comparison reads all of Kong's entities. The pause after it is this many times as long, at least. */
 const pauseFactor = 50
 
-const unsealed =
+const plaintextWarning =
   "Kong's tables in this database contain plaintext secrets, and so does every dump; drop them once " +
   'you no longer need Kong'
 
@@ -32,7 +33,7 @@ export class KongWatcher {
   readonly #deps: KongWatcherDeps
   #warning: string | undefined
   /** The result of `#readActivity` before the last comparison. */
-  #compared: string | undefined
+  #comparedActivity: string | undefined
   #hasKongTables = false
 
   constructor(deps: KongWatcherDeps) {
@@ -47,21 +48,21 @@ export class KongWatcher {
   get problems(): readonly RowProblem[] {
     const problems = this.#warning === undefined ? [] : [datastoreProblem('kong-import', this.#warning)]
     const isExposed = this.#hasKongTables && this.#deps.database.keyring.active
-    return isExposed ? [...problems, datastoreProblem('kong-secrets', unsealed)] : problems
+    return isExposed ? [...problems, datastoreProblem('kong-secrets', plaintextWarning)] : problems
   }
 
-  /** Takes the result of the comparison at the node's start. */
+  /** Stores the result of the comparison at startup. */
   setWarning(warning: string | undefined): void {
     this.#warning = warning
   }
 
-  /** Ends the loop if the database has no tables of Kong. */
+  /** Ends the loop if the database has no Kong tables. */
   async #round(): Promise<number | undefined> {
     const { database, config, services } = this.#deps
     const { clock, logger } = services
     try {
       this.#hasKongTables = await this.#findKongTables()
-      const compares = this.#warning !== undefined || (await heedsKong(database, config))
+      const compares = this.#warning !== undefined || (await tracksKongTables(database, config))
       if (!compares && !this.#hasKongTables) return undefined
       const startMs = clock.monotonic()
       if (compares) await this.#compare()
@@ -72,7 +73,10 @@ export class KongWatcher {
     }
   }
 
-  /** A session keeps its placement after the tables are dropped. */
+  /**
+   * Queries Postgres, because a session still reports the schema that it has avoided after Kong's tables are
+   * dropped.
+   */
   async #findKongTables(): Promise<boolean> {
     const { database } = this.#deps
     const { avoided } = await database.placement()
@@ -83,16 +87,16 @@ export class KongWatcher {
   async #compare(): Promise<void> {
     const { database, plugins, services } = this.#deps
     const activity = await this.#readActivity()
-    if (activity === this.#compared) return
-    const { warning, outdated } = (await findDifference(database, { plugins: plugins(), services })) ?? {}
+    if (activity === this.#comparedActivity) return
+    const { warning, staleRecord } = (await findDifference(database, { plugins: plugins(), services })) ?? {}
     if (warning !== undefined && warning !== this.#warning)
       services.logger.warn("the gateway may differ from Kong's tables", { reason: warning })
     this.#warning = warning
     // Other warnings, such as that of a failed read, can end without a write.
-    this.#compared = warning === undefined || outdated ? activity : undefined
+    this.#comparedActivity = warning === undefined || staleRecord ? activity : undefined
   }
 
-  /** Returns a text that changes with each write to Kong's schema, each import, and the first route. */
+  /** Returns a string that changes with each write to Kong's schema, each import, and the first route. */
   async #readActivity(): Promise<string> {
     const { database } = this.#deps
     const { avoided = null } = await database.placement()

@@ -1,4 +1,4 @@
-// Turns a row of one of Kong's tables into a stored row of Troop, by the declaration of its entity.
+// Converts a row from one of Kong's tables to a row that Troop stores, using the entity's declaration.
 import { isObject, type Json, type JsonObject, mapObject, type Row } from '../../base/json.ts'
 import { describeWarning, type Warning } from '../../model/checks/warnings.ts'
 import { withoutEditionDefaults } from '../../model/edition-defaults.ts'
@@ -9,7 +9,7 @@ import type { References } from '../../model/references.ts'
 import type { Entity, Field, Shape } from '../../model/schema.ts'
 import { secretsGrantAccess } from '../../model/secrets/placeholder-secrets.ts'
 import { toStored } from '../../model/stored.ts'
-import { withoutFormerFields } from './former-fields.ts'
+import { withoutRemovedFields } from './removed-fields.ts'
 
 export type Conversion =
   | { readonly stored: Row; readonly warnings: readonly string[] }
@@ -24,17 +24,17 @@ export async function convertRow(
 ): Promise<Conversion> {
   const fields = withoutUnset(entity, fieldsOf(entity, kongRow))
   const encrypted = findEncrypted(fields, [])
-  // The encrypted text, which each backup of Kong has, would itself become the secret.
+  // Otherwise the ciphertext, which is in every backup of Kong, would itself become the secret.
   if (encrypted.length > 0 && secretsGrantAccess(entity, fields))
     return { fault: encrypted.map(describeWarning).join('; ') }
   const shape = chooseShape(entity, fields, undefined)
-  if (shape instanceof RecordFaults) return { fault: describeFaults(shape) }
+  if (shape instanceof RecordFaults) return { fault: describeIssues(shape) }
   const given = withoutEditionDefaults(entity, shape, withoutUnset(shape, fields))
-  const reduced = isLuaPlugin ? withoutFormerFields(shape, given) : given
-  // The references only serve warnings. A write would refuse a plugin if its route has since changed its
-  // protocols.
+  const reduced = isLuaPlugin ? withoutRemovedFields(shape, given) : given
+  // The references are only used for warnings. A normal write would reject a plugin if its route has since
+  // changed its protocols.
   const prepared = await model.prepare(entity, { input: reduced.input, isImported: true })
-  if (prepared.kind !== 'valid') return { fault: describeFaults(prepared.faults) }
+  if (prepared.kind !== 'valid') return { fault: describeIssues(prepared.faults) }
   const row = { ...prepared.row, updated_at: fields.updated_at ?? prepared.row.created_at ?? null }
   if (hasUnknownHash(entity, row)) return { fault: `${entity.hashed?.name}: Troop cannot verify this hash` }
   const warnings = [
@@ -49,23 +49,23 @@ export async function convertRow(
   }
 }
 
-/** Kong Enterprise begins each encrypted value with this text. */
-const keyringMark = '$ke$1$-'
+/** Kong Enterprise begins each encrypted value with this prefix. */
+const encryptedPrefix = '$ke$1$-'
 
 function findEncrypted(value: Json, path: readonly string[]): Warning[] {
   if (typeof value === 'object' && value !== null)
     return Object.entries(value).flatMap(([name, member]) => findEncrypted(member, [...path, name]))
   const message = "Kong's keyring has encrypted it; save it again with the keyring disabled"
-  return typeof value === 'string' && value.startsWith(keyringMark) ? [{ path, message }] : []
+  return typeof value === 'string' && value.startsWith(encryptedPrefix) ? [{ path, message }] : []
 }
 
-/** Names a row for people. An entity's `key` will not do, since it may be a secret. */
+/** Returns a label for a row in messages. An entity's `key` cannot be used, since it may be a secret. */
 export function labelOf(entity: Entity, { id, name, username, target }: Row): string {
   const known = name ?? username ?? target
   return [entity.name, id, known && `(${known})`].filter(Boolean).join(' ')
 }
 
-/** Columns that the entity does not declare are kept, so that the checks refuse their values. */
+/** Columns that the entity does not declare are kept, so that the checks reject their values. */
 function fieldsOf({ fields, expires }: Entity, { ws_id, cache_key, ...columns }: Row): JsonObject {
   const input: Record<string, Json> = {}
   for (const [column, value] of Object.entries(columns)) {
@@ -84,8 +84,8 @@ function valueOfColumn(field: Field | undefined, value: Json): Json {
 }
 
 /**
- * Drops the nulls that stand for no choice. Kong's migrations leave new columns null, and Kong reads the null
- * of a required field as its default. A field of another version says nothing while it is null.
+ * Drops the nulls that only mean "not set". Kong's migrations leave new columns null, and Kong reads the null
+ * of a required field as its default. A field from another version is ignored while it is null.
  */
 function withoutUnset({ fields }: Pick<Shape, 'fields'>, record: JsonObject): JsonObject {
   return mapObject(record, (value, name) => {
@@ -96,8 +96,8 @@ function withoutUnset({ fields }: Pick<Shape, 'fields'>, record: JsonObject): Js
 }
 
 /**
- * Early versions of Kong stored `anonymous: ""`, and Kong 3 reads such a text as null. An empty secret stays
- * an error.
+ * Early versions of Kong stored `anonymous: ""`, and Kong 3 reads an empty string as null. An empty secret
+ * stays an error.
  */
 function readsEmptyAsNull({ type, len_min, required, auto }: Field): boolean {
   return type === 'string' && len_min !== 0 && !required && !auto
@@ -121,8 +121,8 @@ function withoutLeftovers({ fields, shorthand_fields }: Field, record: JsonObjec
 }
 
 /**
- * Kong's `ttl` (kong/db/strategies/postgres/init.lua) is a point in time. Logged tables store it in
- * milliseconds, and others as Kong does (datastore/rows/expiry.ts).
+ * Kong's `ttl` (kong/db/strategies/postgres/init.lua) is a point in time. Tables that are in the event log
+ * store it in milliseconds, and others as Kong does (datastore/rows/expiry.ts).
  */
 function expiryOf({ expires, isLogged }: Entity, { ttl }: Row): Row {
   if (!expires || typeof ttl !== 'string') return {}
@@ -134,9 +134,10 @@ function hasUnknownHash({ hashed }: Entity, row: Row): boolean {
   return typeof text === 'string' && !hashed?.isHash(text) && !hashed?.isForeignHash?.(text)
 }
 
-/** The Admin API's text for an unknown plugin names a setting of Kong, which would not help. */
-function describeFaults(faults: RecordFaults): string {
-  const ofName = faults.at('name')
-  if (ofName instanceof Fault && ofName.rule === 'plugin-name') return 'this gateway does not have the plugin'
-  return messageParts(faults).join('; ')
+/** The Admin API's message for an unknown plugin refers to a Kong setting, which would not help here. */
+function describeIssues(issues: RecordFaults): string {
+  const nameIssue = issues.at('name')
+  if (nameIssue instanceof Fault && nameIssue.rule === 'plugin-name')
+    return 'this gateway does not have the plugin'
+  return messageParts(issues).join('; ')
 }

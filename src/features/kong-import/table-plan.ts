@@ -1,12 +1,12 @@
-// Decides for each of Kong's tables whether it is imported, left behind, or in the way.
+// Decides for each of Kong's tables whether it is imported, skipped, or blocks the import.
 import type { Entity } from '../../model/schema.ts'
 import type { KongTable } from './kong-snapshot.ts'
 
 export interface TablePlan {
-  /** In the order that references need. */
+  /** Referenced tables come first. */
   readonly imported: readonly { readonly entity: Entity; readonly table: KongTable }[]
   /** Kong's tables that the import skips, with the effect for users. */
-  readonly left: readonly { readonly table: KongTable; readonly effect: string }[]
+  readonly skipped: readonly { readonly table: KongTable; readonly effect: string }[]
   /** Tables of entities that Troop lacks. */
   readonly unknown: readonly KongTable[]
 }
@@ -27,7 +27,7 @@ const effects: ReadonlyMap<string, string> = new Map([
 ])
 
 /**
- * Kong's own bookkeeping, which looks like an entity because it names a workspace, or the consumer of an
+ * Kong's own bookkeeping, which looks like an entity because it refers to a workspace, or the consumer of an
  * administrator.
  */
 const internalTables = [
@@ -39,7 +39,7 @@ const internalTables = [
 ]
 
 export function planTables(entities: Iterable<Entity>, tables: readonly KongTable[]): TablePlan {
-  const left = tables.flatMap((table) => {
+  const skipped = tables.flatMap((table) => {
     const effect = effects.get(table.name)
     return effect ? [{ table, effect }] : []
   })
@@ -49,9 +49,13 @@ export function planTables(entities: Iterable<Entity>, tables: readonly KongTabl
     return table ? [{ entity, table }] : []
   })
   const isImported = (name: string) => imported.some(({ table }) => table.name === name)
-  // Other programs, such as Konga, often share the schema. Their tables name neither a workspace nor one of
-  // Kong's entities.
+  // Other programs, such as Konga, often share the schema. Their tables refer to neither a workspace nor one
+  // of Kong's entities.
   const isEntity = ({ name, columns, parents }: KongTable) =>
     !internalTables.includes(name) && (columns.includes('ws_id') || parents.some(isImported))
-  return { imported, left, unknown: candidates.filter((table) => !isImported(table.name) && isEntity(table)) }
+  return {
+    imported,
+    skipped,
+    unknown: candidates.filter((table) => !isImported(table.name) && isEntity(table)),
+  }
 }

@@ -1,4 +1,4 @@
-// The import that a start beside Kong's tables runs by itself.
+// The automatic import at startup, when Kong's tables are in the same database.
 import { describeError } from '../../base/errors.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { noteExpectation } from '../../datastore/postgres/notes.ts'
@@ -8,18 +8,18 @@ import type { ImportRecord } from './import-record.ts'
 import type { Finding } from './kong-reader.ts'
 import { type Transfer, transferKong } from './transfer.ts'
 
-/** For each severity. A container that restarts in a loop must not flood its log. */
+/** The most findings shown for each severity. A container that restarts in a loop must not flood its log. */
 const findingsShown = 20
 
-const waysOn = '"troop config import-kong" repeats the import, and its --dry-run lists all errors'
+const nextStepsHint = '"troop config import-kong" repeats the import, and its --dry-run lists all errors'
 
 /**
  * Imports Kong's tables of the same database, unless another process has filled the gateway or Kong is older
- * than 3.0. A refused import is reported, and leaves the gateway as it was.
+ * than 3.0. A rejected import is reported, and leaves the gateway as it was.
  * @returns true if it has imported
  * @throws an outage, after which the import stays due
  */
-export async function takeOver(
+export async function autoImport(
   database: Database,
   options: Omit<Transfer, 'source' | 'onFinding'> & { readonly replaces: ImportRecord | undefined },
 ): Promise<boolean> {
@@ -48,7 +48,7 @@ export async function takeOver(
     else if (error instanceof ImportRefused || error instanceof KongUnreadable) {
       const outage = asOutage(error.cause)
       if (outage) throw outage
-      const hint = `${error.hint}; ${waysOn}`
+      const hint = `${error.hint}; ${nextStepsHint}`
       report([`Not imported: ${describeError(error)}`, ...findings.error, hint].join('\n  '))
       services.logger.error("Kong's tables are not imported", { error, obstacles: findings.error, hint })
     } else throw error

@@ -21,22 +21,31 @@ import { pluginTypes } from '../../node/host/plugins.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { Config } from '../../settings/config.ts'
 import { GatewayNotEmpty, ImportRefused } from './errors.ts'
-import { Forecast, type ForecastOptions } from './forecast.ts'
-import { type ImportRecord, ownDigest, ownTables, readRecord, replaceRecord } from './import-record.ts'
+import {
+  gatewayDigest,
+  gatewayTableNames,
+  type ImportRecord,
+  readRecord,
+  replaceRecord,
+} from './import-record.ts'
 import { kongDigest } from './kong-changes.ts'
 import { type Finding, type Inventory, KongReader, type ReaderOptions } from './kong-reader.ts'
 import { type KongSnapshot, type KongSource, readLimitMs, withKongSnapshot } from './kong-snapshot.ts'
+import { RuntimeWarnings, type RuntimeWarningsOptions } from './runtime-warnings.ts'
 import { planTables } from './table-plan.ts'
 
 export interface Transfer {
   readonly source: KongSource
   readonly plugins: readonly Plugin[]
-  readonly config: ForecastOptions['config'] & Partial<Pick<Config, 'stream_listen'>>
+  readonly config: RuntimeWarningsOptions['config'] & Partial<Pick<Config, 'stream_listen'>>
   readonly services: SystemServices
   /** Called with a line for each step. */
   readonly report: (line: string) => void
   readonly onFinding: (finding: Finding) => void
-  /** Which entities of the gateway may go: all, or those of this import if unchanged. Default: none. */
+  /**
+   * Which of the gateway's entities may be deleted: all of them, or those of this earlier import if they are
+   * unchanged. Default: none.
+   */
   readonly replaces?: 'all' | ImportRecord | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -44,11 +53,11 @@ export interface Transfer {
 /** The commit appends all rows to the log, which takes minutes for millions of them. */
 const statementLimitMs = 30 * 60_000
 
-/** The lock is polled, so that a waiting node can be stopped and occupies no connection of a pooler. */
+/** The lock is polled, so that a waiting node can be stopped and does not occupy a pooler connection. */
 const pollMs = 250
 
 /**
- * Larger tables get an ANALYZE. Without statistics, Postgres scans a whole table for one consumer's
+ * Larger tables get an ANALYZE. Without statistics, Postgres scans an entire table for one consumer's
  * credentials. The statistics of a small table would favor sequential scans after it has grown.
  */
 const analyzedRowsMin = 1000
@@ -62,8 +71,8 @@ const settings = {
   idle_in_transaction_session_timeout: readLimitMs,
 }
 
-/** Selects a text that two sessions share only if they are in the same database. */
-const placeQuery = sql<{ place: string }>`
+/** Selects a string that two sessions share only if they are in the same database. */
+const databaseIdentityQuery = sql<{ place: string }>`
   select current_database() || '@' || extract(epoch from pg_postmaster_start_time()) as place`
 
 /**
@@ -83,8 +92,9 @@ export async function transferKong(database: Database, transfer: Transfer): Prom
   const { report, services, signal } = transfer
   const options = { actor: 'troop config import-kong', timeoutMs: statementLimitMs, seals: true }
   const attempt = async (trx: Kysely<Tables>, sealing: Sealing) =>
-    (await tryLock(trx)) ? fill(trx, sealing, transfer) : undefined
-  // Commands have no gate that would demand the key.
+    (await tryLock(trx)) ? importAll(trx, sealing, transfer) : undefined
+  // Fails early if the active key is missing. A node checks that before each statement, but a CLI command
+  // does not.
   await database.sealing.read()
   for (let isFirst = true; !signal?.aborted; isFirst = false) {
     const { value, ...committed } = await database.transaction(attempt, options).catch((error) => {
@@ -98,7 +108,7 @@ export async function transferKong(database: Database, transfer: Transfer): Prom
 }
 
 /** @throws {ImportRefused} if the inventory has errors */
-export function requireWhole({ errors }: Inventory): void {
+export function requireNoErrors({ errors }: Inventory): void {
   if (errors === 0) return
   throw new ImportRefused(
     `nothing was imported from Kong, because of ${errors === 1 ? '1 error' : `${errors} errors`}`,
@@ -119,41 +129,45 @@ async function withKong<T>(
   const model = new GatewayModel({ plugins: pluginTypes(plugins), streamListeners, ...services })
   const files =
     config.vault_fs_prefix === undefined ? undefined : await readVaultFolder(config.vault_fs_prefix)
-  const forecast = new Forecast({ plugins, config, clock: services.clock }, files)
+  const runtimeWarnings = new RuntimeWarnings({ plugins, config, clock: services.clock }, files)
   const luaPlugins = new Set(plugins.filter(({ isLua }) => isLua).map(({ name }) => name))
   return withKongSnapshot(source, (snapshot) => {
     report(`Reading Kong's tables in the schema ${snapshot.schema}`)
-    return use(snapshot, { model, forecast, luaPlugins, onFinding })
+    return use(snapshot, { model, runtimeWarnings, luaPlugins, onFinding })
   })
 }
 
-async function fill(trx: Kysely<Tables>, sealing: Sealing, transfer: Transfer): Promise<Inventory> {
+async function importAll(trx: Kysely<Tables>, sealing: Sealing, transfer: Transfer): Promise<Inventory> {
   const { plugins, signal } = transfer
   await sql.raw(setConfig(settings, 'transaction')).execute(trx)
-  await makeRoom(trx, transfer)
+  await lockAndClearTables(trx, transfer)
   const take: ReaderOptions['take'] = (entity, rows) => {
     if (signal?.aborted) throw new WaitInterrupted('the import from Kong')
     return insert(trx, sealing, entity, rows)
   }
   return withKong(transfer, async (snapshot, options) => {
     const inventory = await new KongReader(snapshot, { ...options, take }).read()
-    requireWhole(inventory)
+    requireNoErrors(inventory)
     for (const entity of options.model.entities.values())
       if ((inventory.counts.get(entity.name) ?? 0) >= analyzedRowsMin)
         await sql`analyze ${sql.table(tableOf(entity).name)}`.execute(trx)
-    const [source] = await snapshot.query(placeQuery)
+    const [source] = await snapshot.query(databaseIdentityQuery)
     await replaceRecord(trx, {
-      schema: source?.place === (await queryOneRow(trx, placeQuery)).place ? snapshot.schema : null,
+      schema:
+        source?.place === (await queryOneRow(trx, databaseIdentityQuery)).place ? snapshot.schema : null,
       kong: await kongDigest(snapshot, planTables(options.model.entities.values(), await snapshot.tables())),
-      own: await ownDigest(trx, plugins),
+      own: await gatewayDigest(trx, plugins),
     })
     return inventory
   })
 }
 
-/** Other writers wait until the import ends, so that the record takes none of their rows for imported. */
-async function makeRoom(trx: Kysely<Tables>, { plugins, replaces }: Transfer): Promise<void> {
-  const tables = ownTables(plugins)
+/**
+ * Locks the gateway's tables, and either empties them or checks that they are empty. Other writers wait until
+ * the import ends, so that the import record does not count their rows as imported.
+ */
+async function lockAndClearTables(trx: Kysely<Tables>, { plugins, replaces }: Transfer): Promise<void> {
+  const tables = gatewayTableNames(plugins)
   // An import that is bound to fail must not hold up the writes of a gateway in use.
   if (replaces === undefined) await requireEmpty(trx, tables)
   await sql`lock table ${sql.join(tables.map(sql.table))} in exclusive mode`.execute(trx)
@@ -168,7 +182,9 @@ async function isAsImported(
   record: ImportRecord,
   plugins: readonly Plugin[],
 ): Promise<boolean> {
-  return isDeepStrictEqual(await readRecord(trx), record) && (await ownDigest(trx, plugins)) === record.own
+  return (
+    isDeepStrictEqual(await readRecord(trx), record) && (await gatewayDigest(trx, plugins)) === record.own
+  )
 }
 
 async function requireEmpty(trx: Kysely<Tables>, tables: readonly string[]): Promise<void> {
@@ -192,21 +208,21 @@ async function insert(
   try {
     await insertRows(table, records).execute(trx)
   } catch (error) {
-    throw explain(toViolation(error, table, sealed, sealing), entity, rows)
+    throw toImportError(toViolation(error, table, sealed, sealing), entity, rows)
   }
 }
 
-/** Names the row by its id, since the value that is not unique may be a secret. */
-function explain(error: unknown, entity: Entity, rows: readonly Row[]): unknown {
-  const refusal = (reason: string) =>
+/** Identifies the row by its id, since the value that is not unique may be a secret. */
+function toImportError(error: unknown, entity: Entity, rows: readonly Row[]): unknown {
+  const rejection = (reason: string) =>
     new ImportRefused(
       `nothing was imported from Kong, because ${reason}`,
       'delete the entity in Kong, and try again',
     )
   if (error instanceof DoesNotExist)
-    return refusal(`the ${error.attribute} of an entity of ${entity.name} ${error.message}`)
+    return rejection(`the ${error.attribute} of an entity of ${entity.name} ${error.message}`)
   if (!(error instanceof AlreadyExists)) return error
   const columns = Object.keys(error.values)
   const row = rows.find((row) => columns.every((column) => row[column] === error.values[column]))
-  return refusal(`${entity.name} ${row?.id} has the same ${columns.join(', ')} as another entity`)
+  return rejection(`${entity.name} ${row?.id} has the same ${columns.join(', ')} as another entity`)
 }

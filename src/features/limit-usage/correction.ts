@@ -1,5 +1,6 @@
-// Corrects a count that all nodes share. Every worker reads the counter before the correction, which writes
-// its unsent counts, and after it, which replaces the count that it has cached and would restore.
+// Corrects a count that all nodes share. Every worker reads the counter twice. The read before the correction
+// flushes the worker's unsent counts. The read after it replaces the worker's cached count, which it would
+// otherwise restore.
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
 import { deliveryOf } from '../../cluster/query-definition.ts'
 import type { PeriodUsages, UsageCorrection } from '../../model/limit-usage.ts'
@@ -7,11 +8,11 @@ import type { PeriodUsages, UsageCorrection } from '../../model/limit-usage.ts'
 export interface NodeUsage {
   /** Empty for a node without a proxy. */
   readonly periods: PeriodUsages
-  /** True for a node on 0.8.0. It asks only one worker, and restores old counts after any reconnection. */
+  /** True for a node on 0.8.0. It queries only one worker, and restores old counts after any reconnection. */
   readonly isOutdated: boolean
 }
 
-/** By node; undefined for a node that has not answered. */
+/** By node; undefined for a node that has not replied. */
 export type NodeUsages = ReadonlyMap<string, NodeUsage | undefined>
 
 /**
@@ -33,7 +34,7 @@ export async function correctSharedUsage(
 
 /**
  * Returns a node that has reached the counters and understands the correction. A node on 0.8.0 reaches only
- * those of ai-budget, and does not know `periods`.
+ * those of ai-budget, and does not support `periods`.
  */
 export function chooseCorrector(usages: NodeUsages, { periods }: UsageCorrection): string | undefined {
   const find = (isOutdated: boolean) =>

@@ -7,7 +7,7 @@ import { defineFeature } from '../../node/steps/feature.ts'
 import type { FeaturePart } from '../../node/steps/feature-part.ts'
 import { servesTraffic } from '../../settings/roles.ts'
 import { chooseCorrector, correctSharedUsage, hasCounts, type NodeUsages } from './correction.ts'
-import { type AskUsage, usageRoutes } from './routes.ts'
+import { type QueryUsage, usageRoutes } from './routes.ts'
 import { periodUsages, usageCorrection } from './schemas.ts'
 
 const params = z.object({
@@ -15,19 +15,21 @@ const params = z.object({
   caller: z.string(),
   subjects: z.record(z.string(), z.string()).optional(),
   correction: usageCorrection.optional(),
-  /** The workers to ask. Nodes on 0.8.0 neither send nor read it, and exchange the periods alone. */
+  /**
+   * The workers to query. Nodes on 0.8.0 neither send nor read this field, and reply with the bare periods.
+   */
   workers: z.enum(['one', 'all']).optional(),
 })
 
-type Asked = z.output<typeof params>
+type UsageParams = z.output<typeof params>
 
-const answer = z.union([
+const usageReply = z.union([
   z.object({ periods: periodUsages }).transform(({ periods }) => ({ periods, isOutdated: false })),
   periodUsages.transform((periods) => ({ periods, isOutdated: true })),
 ])
 
-/** The name dates from 0.8.0, which answers only for ai-budget. */
-const question = new QueryDefinition('token-usage', params, answer)
+/** The name dates from 0.8.0, which replies only for ai-budget. */
+const usageQuery = new QueryDefinition('token-usage', params, usageReply)
 
 /** A correction takes three round trips to the counters. */
 const workerCall = { limitMs: 20_000, act: 'reach the counters' }
@@ -38,11 +40,11 @@ export const limitUsage = defineFeature(({ setup, agent, workers }): FeaturePart
   /** The plugins whose counts a node without a proxy has read itself, and so could restore. */
   const readHere = new Set<string>()
 
-  /** Returns null if a worker that was asked has not reached the counters. */
-  const askHere = async ({ plugin, workers: which, ...request }: Asked) => {
+  /** Returns null if a worker that was queried has not reached the counters. */
+  const queryLocally = async ({ plugin, workers: workerScope, ...request }: UsageParams) => {
     const row = await agent.store.read(gatewayTables.plugins, { id: plugin })
     if (!row) return null
-    if (which !== 'all') return workers.callOne('callerUsage', [row, request], workerCall)
+    if (workerScope !== 'all') return workers.callOne('callerUsage', [row, request], workerCall)
     const { results, isComplete } = await workers.callServing(
       'callerUsage',
       [row, request],
@@ -51,51 +53,51 @@ export const limitUsage = defineFeature(({ setup, agent, workers }): FeaturePart
     return isComplete && !results.includes(null) ? (results[0] ?? {}) : null
   }
 
-  const askInsteadOfOthers = async (asked: Asked) => {
-    const periods = await askHere(asked)
-    if (periods && !hasProxy) readHere.add(asked.plugin)
+  const queryLocallyAsFallback = async (usageParams: UsageParams) => {
+    const periods = await queryLocally(usageParams)
+    if (periods && !hasProxy) readHere.add(usageParams.plugin)
     return periods
   }
 
   /** A control plane may not reach Redis, so it prefers a node that takes traffic. */
-  const read = async (asked: Asked) => {
-    const usage = hasProxy ? undefined : (await queryTrafficNode(cluster, question, asked))?.answer
-    return hasCounts(usage) ? usage.periods : askInsteadOfOthers(asked)
+  const read = async (usageParams: UsageParams) => {
+    const usage = hasProxy ? undefined : (await queryTrafficNode(cluster, usageQuery, usageParams))?.answer
+    return hasCounts(usage) ? usage.periods : queryLocallyAsFallback(usageParams)
   }
 
-  const correct = async (asked: Asked, before: NodeUsages) => {
-    const node = hasProxy ? undefined : chooseCorrector(before, asked.correction ?? {})
-    if (!node) return askInsteadOfOthers(asked)
-    const answers = await question.queryAll(cluster, asked, { only: ({ name }) => name === node })
+  const correct = async (usageParams: UsageParams, before: NodeUsages) => {
+    const node = hasProxy ? undefined : chooseCorrector(before, usageParams.correction ?? {})
+    if (!node) return queryLocallyAsFallback(usageParams)
+    const replies = await usageQuery.queryAll(cluster, usageParams, { only: ({ name }) => name === node })
     // A data plane cannot correct a count in Postgres if its own control plane is on 0.8.0.
-    return answers.get(node)?.periods ?? askInsteadOfOthers(asked)
+    return replies.get(node)?.periods ?? queryLocallyAsFallback(usageParams)
   }
 
-  const ask: AskUsage = async (request, isLocal) => {
-    const asked = { ...request, workers: 'one' } as const
+  const queryUsage: QueryUsage = async (request, isLocal) => {
+    const usageParams = { ...request, workers: 'one' } as const
     if (isLocal) {
-      const answers = await question.queryAll(cluster, asked)
-      const nodes = [...answers].flatMap(([node, usage]) => (hasCounts(usage) ? [[node, usage.periods]] : []))
-      return { usage: { nodes: Object.fromEntries(nodes) }, delivery: deliveryOf(answers) }
+      const replies = await usageQuery.queryAll(cluster, usageParams)
+      const nodes = [...replies].flatMap(([node, usage]) => (hasCounts(usage) ? [[node, usage.periods]] : []))
+      return { usage: { nodes: Object.fromEntries(nodes) }, delivery: deliveryOf(replies) }
     }
     const { correction, ...counter } = request
     if (!correction) {
-      const periods = await read(asked)
+      const periods = await read(usageParams)
       return periods ? { usage: { periods }, delivery: undefined } : undefined
     }
     const corrected = await correctSharedUsage(
-      (before) => correct(asked, before),
-      () => question.queryAll(cluster, { ...counter, workers: 'all' }),
+      (before) => correct(usageParams, before),
+      () => usageQuery.queryAll(cluster, { ...counter, workers: 'all' }),
     )
     return corrected && { usage: { periods: corrected.periods }, delivery: corrected.delivery }
   }
 
   return {
-    answers: question.handleWith(async (asked) => {
-      const hasRecords = hasProxy || (asked.workers === 'all' && readHere.has(asked.plugin))
-      const periods = hasRecords ? await askHere(asked) : {}
-      return periods && asked.workers ? { periods } : periods
+    answers: usageQuery.handleWith(async (usageParams) => {
+      const hasRecords = hasProxy || (usageParams.workers === 'all' && readHere.has(usageParams.plugin))
+      const periods = hasRecords ? await queryLocally(usageParams) : {}
+      return periods && usageParams.workers ? { periods } : periods
     }),
-    routes: ({ store, logger }) => usageRoutes({ store, logger, ask }),
+    routes: ({ store, logger }) => usageRoutes({ store, logger, queryUsage }),
   }
 })

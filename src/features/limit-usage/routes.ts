@@ -29,7 +29,7 @@ import { isUuid } from '../../model/tables/uuid.ts'
 import { type CallerUsage, callerUsage, usageCorrection } from './schemas.ts'
 
 /** Returns undefined if the counters cannot be reached. */
-export type AskUsage = (
+export type QueryUsage = (
   request: UsageRequest & { readonly plugin: string },
   isLocal: boolean,
 ) => Promise<{ readonly usage: CallerUsage; readonly delivery: DeliveryReport | undefined } | undefined>
@@ -37,7 +37,7 @@ export type AskUsage = (
 interface UsageOptions {
   readonly store: Pick<Store, 'read'>
   readonly logger: Logger
-  readonly ask: AskUsage
+  readonly queryUsage: QueryUsage
 }
 
 /** The table and name column in which to look up a caller, for each `limit_by` value that is an entity. */
@@ -81,7 +81,7 @@ export function usageRoutes(options: UsageOptions): AdminOperation[] {
       method: 'get',
       summary: "Returns a caller's usage of a rate limit or token budget",
       right: 'read',
-      handle: (ctx) => answer(ctx, options),
+      handle: (ctx) => respondWithUsage(ctx, options),
     },
     {
       ...operation,
@@ -97,18 +97,18 @@ export function usageRoutes(options: UsageOptions): AdminOperation[] {
         const { data, error } = usageCorrection.safeParse((await readInput(ctx)).input)
         if (!data)
           throw badRequest(error.issues.map(({ path, message }) => [...path, message].join(': ')).join('; '))
-        await answer(ctx, options, data)
+        await respondWithUsage(ctx, options, data)
       },
     },
   ]
 }
 
-async function answer(
+async function respondWithUsage(
   ctx: RouterContext,
   options: UsageOptions,
   correction?: UsageCorrection,
 ): Promise<void> {
-  const { store, logger, ask } = options
+  const { store, logger, queryUsage } = options
   const plugin = await findRow(store, gatewayTables.plugins, 'instance_name', ctx.params.plugin as string)
   const limit = plugin && describeLimit(plugin)
   if (!limit) throw notFound()
@@ -123,16 +123,16 @@ async function answer(
   const isSecret = limit.identifiers.includes('header')
   if (isSecret && isReader(ctx)) throw secretLookupError("a header's value")
   const counter = await findCounter(ctx, store, plugin, limit.identifiers)
-  const told = await ask({ plugin: String(plugin.id), ...counter, correction }, limit.isLocal)
-  if (!told) throw new AdminError(503, `The counters for this ${noun} cannot be reached`)
+  const result = await queryUsage({ plugin: String(plugin.id), ...counter, correction }, limit.isLocal)
+  if (!result) throw new AdminError(503, `The counters for this ${noun} cannot be reached`)
   if (correction) {
     const fields = { caller: nameOfActor(actorOf(ctx)), plugin: plugin.id }
     const { caller, subjects } = isSecret ? ({} as Partial<UsageRequest>) : counter
     if (isBudget) logger.info('token usage corrected', { ...fields, team: caller, ...correction })
     else logger.info('limit usage corrected', { ...fields, subject: caller, ...subjects, ...correction })
   }
-  if (told.delivery) setDeliveryHeaders(ctx, told.delivery)
-  send(ctx, 200, told.usage)
+  if (result.delivery) setDeliveryHeaders(ctx, result.delivery)
+  send(ctx, 200, result.usage)
 }
 
 /** The query has the other parts of a compound identifier, unless the plugin itself determines them. */

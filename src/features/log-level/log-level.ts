@@ -1,4 +1,5 @@
-// Changes the log level of one node or of all for a time, by the routes of Kong (kong/api/routes/debug.lua).
+// Changes the log level of one node or of all temporarily, through Kong's debug routes
+// (kong/api/routes/debug.lua).
 import type { RouterContext } from '@koa/router'
 import { z } from 'zod'
 import { reserved } from '../../admin/kong3/routes/plugin-routes.ts'
@@ -17,28 +18,28 @@ import { defineFeature } from '../../node/steps/feature.ts'
 import { kongLevels, NodeLevel } from './node-level.ts'
 
 const defaultSeconds = 60
-/** A timer of Node can wait for 24 days. */
+/** A Node.js timer can wait for at most 24 days. */
 const secondsMax = 24 * 24 * 3600
 
 const change = z.object({ level: z.enum(kongLevels), seconds: z.number().min(0).max(secondsMax) })
-const question = new QueryDefinition('log-level', change, z.object({ hasChanged: z.boolean() }))
+const logLevelQuery = new QueryDefinition('log-level', change, z.object({ hasChanged: z.boolean() }))
 
 const message = z.object({ message: z.string() })
 
 export const logLevel = defineFeature(({ setup, services, logs, agent: { cluster } }) => {
   const deps = { threshold: logs.threshold, clock: services.clock, logger: services.logger.scope('node') }
-  const own = new NodeLevel(setup.config.log_level, deps)
+  const nodeLevel = new NodeLevel(setup.config.log_level, deps)
   const isSelf = ({ name }: PeerAddress) => name === cluster.name
   return {
-    information: () => ({ log_level: own.current }),
-    answers: question.handleWith(({ level, seconds }) => {
-      const before = own.current
-      own.override(level, seconds * 1000)
-      return { hasChanged: before !== level || own.current !== level }
+    information: () => ({ log_level: nodeLevel.current }),
+    answers: logLevelQuery.handleWith(({ level, seconds }) => {
+      const before = nodeLevel.current
+      nodeLevel.override(level, seconds * 1000)
+      return { hasChanged: before !== level || nodeLevel.current !== level }
     }),
     routes: () => [
       ...reserved([
-        readRoute(own),
+        readRoute(nodeLevel),
         changeRoute('node', 'this node', cluster, { only: isSelf, isReport: true }),
       ]),
       changeRoute('cluster', 'all nodes', cluster, {}),
@@ -46,18 +47,18 @@ export const logLevel = defineFeature(({ setup, services, logs, agent: { cluster
         only: isInMesh,
       }),
     ],
-    reload: () => own.followSetting(setup.config.log_level),
+    reload: () => nodeLevel.followSetting(setup.config.log_level),
   }
 })
 
-function readRoute(own: NodeLevel): AdminOperation {
+function readRoute(nodeLevel: NodeLevel): AdminOperation {
   return {
     method: 'get',
     path: '/debug/node/log-level',
     summary: "Returns this node's log level",
     right: 'read',
     responses: { 200: jsonResponse('The current level', message) },
-    handle: (ctx) => send(ctx, 200, { message: `log level: ${own.current}` }),
+    handle: (ctx) => send(ctx, 200, { message: `log level: ${nodeLevel.current}` }),
   }
 }
 
@@ -88,9 +89,9 @@ function changeRoute(
     },
     async handle(ctx) {
       const wanted = await readChange(ctx)
-      const answers = await question.queryAll(cluster, wanted, options)
-      const isAlready = answers.values().every((answer) => answer?.hasChanged === false)
-      setDeliveryHeaders(ctx, deliveryOf(answers))
+      const replies = await logLevelQuery.queryAll(cluster, wanted, options)
+      const isAlready = replies.values().every((reply) => reply?.hasChanged === false)
+      setDeliveryHeaders(ctx, deliveryOf(replies))
       send(ctx, 200, { message: isAlready ? `log level is already ${wanted.level}` : 'log level changed' })
     },
   }

@@ -1,4 +1,4 @@
-// The log level of one node: the setting `log_level`, or another level for a time.
+// The log level of one node: the setting `log_level`, or a temporary override.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { LogLevel, LogThreshold } from '../../base/logs/log-threshold.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -40,13 +40,13 @@ export class NodeLevel {
     return this.#current
   }
 
-  /** Replaces an earlier level and its time. With 0 ms, the setting holds again at once. */
+  /** Replaces an earlier override and its duration. With 0 ms, the setting applies again at once. */
   override(level: KongLevel, forMs: number): void {
     this.#apply(forMs > 0 ? level : this.#setting)
     if (forMs > 0) this.#expiry = this.#deps.clock.after(forMs, () => this.#apply(this.#setting))
   }
 
-  /** A changed setting ends an override, and a reload for another reason leaves it. */
+  /** A changed setting ends an override, but a reload for another reason keeps it. */
   followSetting(setting: LogLevel): void {
     if (setting === this.#setting) return
     this.#setting = setting
@@ -58,7 +58,8 @@ export class NodeLevel {
     this.#expiry?.cancel()
     if (level === this.#current) return
     const logChange = () => logger.info('log level changed', { from: this.#current, to: level })
-    // The line explains a gap in the log, so it is written under either level that admits it.
+    // The line explains a gap in the log, so it is written under the old or the new level, whichever allows
+    // it.
     const logsBefore = threshold.admits('info')
     if (logsBefore) logChange()
     threshold.set(levels[level])

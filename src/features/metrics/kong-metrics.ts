@@ -1,5 +1,5 @@
-// Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's own is number 7424 at
-// grafana.com.
+// Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's official dashboard is
+// number 7424 at grafana.com.
 
 import { kongVersion } from '../../base/os/version.ts'
 import { nodeIdOf } from '../../node/host/node-id.ts'
@@ -11,7 +11,7 @@ import { pluginFamilies } from './plugin-families.ts'
 
 const healths: readonly Health[] = ['HEALTHCHECKS_OFF', 'HEALTHY', 'UNHEALTHY', 'DNS_ERROR']
 
-/** By the state in Kong. */
+/** Maps Kong's connection states to Troop's counters. */
 const connectionCounters: Readonly<Record<string, Counter>> = {
   accepted: 'accepted',
   handled: 'handled',
@@ -22,7 +22,7 @@ const connectionCounters: Readonly<Record<string, Counter>> = {
   waiting: 'waiting',
 }
 
-/** The cache of Kong that has configuration and credentials. */
+/** The labels of Kong's cache for configuration and credentials. */
 const dictionary = { shared_dict: 'kong_db_cache', kong_subsystem: 'http' }
 
 export const kongMetrics: FamilyGroup = {
@@ -57,7 +57,7 @@ export const kongMetrics: FamilyGroup = {
           value: proxy.get(counter),
         })),
     },
-    ofNode('kong_nginx_requests_total', 'Requests received.', { subsystem: 'http' }, ({ proxy }) =>
+    nodeGauge('kong_nginx_requests_total', 'Requests received.', { subsystem: 'http' }, ({ proxy }) =>
       proxy.get('requests'),
     ),
     {
@@ -83,19 +83,19 @@ export const kongMetrics: FamilyGroup = {
       labels: [],
       read: ({ datastore }) => [{ labels: {}, value: Number(datastore.reachable) }],
     },
-    ofNode(
+    nodeGauge(
       'kong_memory_lua_shared_dict_bytes',
       'Memory used by the caches.',
       dictionary,
       ({ caches }) => caches.node.bytes + caches.workers.bytes,
     ),
-    ofNode(
+    nodeGauge(
       'kong_memory_lua_shared_dict_total_bytes',
       'Memory limit of the caches (`memory_cache_size`).',
       dictionary,
       ({ cacheBytesMax }) => cacheBytesMax,
     ),
-    ofNode(
+    nodeGauge(
       'kong_memory_workers_lua_vms_bytes',
       'JavaScript heap usage of all workers.',
       { pid: String(process.pid), kong_subsystem: 'http' },
@@ -112,17 +112,19 @@ export const kongMetrics: FamilyGroup = {
 }
 
 /** A gauge of the node itself. */
-function ofNode(
+function nodeGauge(
   name: string,
   help: string,
-  others: Readonly<Record<string, string>>,
+  extraLabels: Readonly<Record<string, string>>,
   read: (snapshot: MetricsSnapshot) => number | undefined,
 ): Family {
   return {
     name,
     help,
     type: 'gauge',
-    labels: ['node_id', ...Object.keys(others)],
-    read: (snapshot) => [{ labels: { node_id: nodeIdOf(snapshot.name), ...others }, value: read(snapshot) }],
+    labels: ['node_id', ...Object.keys(extraLabels)],
+    read: (snapshot) => [
+      { labels: { node_id: nodeIdOf(snapshot.name), ...extraLabels }, value: read(snapshot) },
+    ],
   }
 }

@@ -34,26 +34,26 @@ export const familyGroups: readonly FamilyGroup[] = [
         'responses_total',
         'Responses by [outcome](proxying.md#how-does-a-request-count), including responses to invalid ' +
           'requests. 499 means that the client disconnected first.',
-        ({ proxy }) => by('status', answersOf(proxy)),
+        ({ proxy }) => seriesBy('status', responsesByStatus(proxy)),
       ),
       histogram(
         [],
         'proxy_latency_seconds',
         'Time from receiving the request headers to sending the request upstream. Includes routing, ' +
           'plugins, plugin lookups and upload buffering.',
-        ({ proxy }) => one(proxy.latency('proxy')),
+        ({ proxy }) => singleSeries(proxy.latency('proxy')),
       ),
       histogram(
         [],
         'upstream_latency_seconds',
         'Time from sending the request upstream to receiving the response headers.',
-        ({ proxy }) => one(proxy.latency('upstream')),
+        ({ proxy }) => singleSeries(proxy.latency('upstream')),
       ),
       histogram(
         [],
         'request_duration_seconds',
         'Time from receiving the request headers to sending the last byte of the response.',
-        ({ proxy }) => one(proxy.latency('request')),
+        ({ proxy }) => singleSeries(proxy.latency('request')),
       ),
       ...familiesOf('api', 'API'),
       ...familiesOf('route', 'route'),
@@ -80,7 +80,7 @@ export const familyGroups: readonly FamilyGroup[] = [
         ['state'],
         'upstream_connections',
         'Open upstream connections, either handling a request (`in_use`) or `idle`.',
-        ({ proxy }) => by('state', upstreamConnectionsOf(proxy)),
+        ({ proxy }) => seriesBy('state', upstreamConnectionsOf(proxy)),
       ),
       counter(
         'upstream_connections_opened_total',
@@ -124,21 +124,21 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Bodies that did not fit in `proxy.body_budget`. Either the body was not kept for retries or ' +
           'caching (`not_held`), or its request was rejected (`refused`).',
         ({ proxy }) =>
-          by('outcome', { not_held: proxy.get('bodiesNotHeld'), refused: proxy.get('bodiesRefused') }),
+          seriesBy('outcome', { not_held: proxy.get('bodiesNotHeld'), refused: proxy.get('bodiesRefused') }),
       ),
       counters(
         ['reason'],
         'refused_total',
         'Client requests and connections that were rejected or terminated, by reason. Those that ' +
           'received a response are also counted in `troop_responses_total`.',
-        ({ proxy }) => by('reason', proxy.rejections),
+        ({ proxy }) => seriesBy('reason', proxy.rejections),
       ),
       gauges(
         ['state'],
         'connections',
         'Open client connections: new (`reading`), handling a request (`writing`) or idle (`waiting`).',
         ({ proxy }) =>
-          by(
+          seriesBy(
             'state',
             record(['reading', 'writing', 'waiting'], (state) => proxy.get(state)),
           ),
@@ -182,7 +182,7 @@ export const familyGroups: readonly FamilyGroup[] = [
         'limit_conn_refused_total',
         'Requests that did not get a slot because the queue was full (`full`), `queue_timeout` expired ' +
           '(`timeout`), or the deciding node did not respond (`unanswered`).',
-        ({ permits }) => by('reason', permits.refused),
+        ({ permits }) => seriesBy('reason', permits.refused),
       ),
       counter(
         'limit_conn_fallbacks_total',
@@ -194,42 +194,42 @@ export const familyGroups: readonly FamilyGroup[] = [
   {
     title: 'Caches',
     families: [
-      ofCaches(counters, 'hits_total', 'Lookups served from memory.', ({ hits }) => hits),
-      ofCaches(
+      cacheFamily(counters, 'hits_total', 'Lookups served from memory.', ({ hits }) => hits),
+      cacheFamily(
         counters,
         'misses_total',
         'Lookups passed to the next level: from the workers to the node, or from the node to Postgres ' +
           'or its local copy.',
         ({ misses, absences }) => misses - absences,
       ),
-      ofCaches(
+      cacheFamily(
         counters,
         'absences_total',
         'Lookups of unknown keys that the filter resolved. `node` only counts those that a worker ' +
           'could not resolve.',
         ({ absences }) => absences,
       ),
-      ofCaches(counters, 'fills_total', 'Lookup results stored in the cache.', ({ fills }) => fills),
-      ofCaches(
+      cacheFamily(counters, 'fills_total', 'Lookup results stored in the cache.', ({ fills }) => fills),
+      cacheFamily(
         counters,
         'fills_refused_total',
         'Lookup results that were discarded and reloaded because a change had made them stale.',
         ({ refusedByFloor }) => refusedByFloor,
       ),
-      ofCaches(
+      cacheFamily(
         counters,
         'evictions_total',
         'Entries evicted to make room for new ones, or for a job.',
         ({ evictions }) => evictions,
       ),
-      ofCaches(
+      cacheFamily(
         counters,
         'oversized_total',
         'Entries that were not stored because they were larger than a tenth of the cache.',
         ({ oversized }) => oversized,
       ),
-      ofCaches(gauges, 'entries', 'Number of entries in the cache.', ({ entries }) => entries),
-      ofCaches(gauges, 'bytes', 'Estimated size of the cached entries.', ({ bytes }) => bytes),
+      cacheFamily(gauges, 'entries', 'Number of entries in the cache.', ({ entries }) => entries),
+      cacheFamily(gauges, 'bytes', 'Estimated size of the cached entries.', ({ bytes }) => bytes),
       counter(
         'cache_purges_total',
         'Number of times all entries were marked for revalidation, because a node joined or by `DELETE ' +
@@ -274,7 +274,7 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Time from committing a change to applying it on this node, by delivery path: a local `write`, ' +
           'a `push` from the writing node, a Postgres `notify`, a `pull` from the change log, or a ' +
           '`peer` while Postgres is down.',
-        ({ propagation }) => by('path', propagation),
+        ({ propagation }) => seriesBy('path', propagation),
       ),
       counter('log_events_applied_total', 'Events applied.', ({ followed }) => followed.events),
       counter(
@@ -289,7 +289,7 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Full configuration loads. Any reason other than `start` means that the node could not follow ' +
           'the change log.',
         // The follower does not count a load from the local copy.
-        ({ followed }) => by('reason', { start: 1, ...followed.loads }),
+        ({ followed }) => seriesBy('reason', { start: 1, ...followed.loads }),
       ),
       counter(
         'log_lost_changes_total',
@@ -340,7 +340,7 @@ export const familyGroups: readonly FamilyGroup[] = [
     title: 'Cluster',
     families: [
       gauges(['status'], 'cluster_members', 'Nodes by state, including this node.', ({ members }) =>
-        by('status', members),
+        seriesBy('status', members),
       ),
       gauge('cluster_peers', 'Nodes connected to this node.', ({ cluster }) => cluster.transport?.peers),
       gauge(
@@ -357,10 +357,10 @@ export const familyGroups: readonly FamilyGroup[] = [
         ['reason'],
         'cluster_refused_connections_total',
         'Rejected connections to the cluster port.',
-        ({ cluster }) => by('reason', cluster.transport?.refused ?? {}),
+        ({ cluster }) => seriesBy('reason', cluster.transport?.refused ?? {}),
       ),
       histogram([], 'cluster_probe_round_trip_seconds', 'Round-trip time of probes.', ({ cluster }) =>
-        one(cluster.roundTrips),
+        singleSeries(cluster.roundTrips),
       ),
       counter(
         'cluster_accusations_total',
@@ -383,7 +383,7 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Number of times the running node registered again because it had been removed (`forced-out`), ' +
           'its name was `taken`, it had started from its local copy (`resumed`), or the change log had ' +
           'lost or may have lost its registration (`other-history`).',
-        ({ cluster }) => by('reason', cluster.renewals),
+        ({ cluster }) => seriesBy('reason', cluster.renewals),
       ),
     ],
   },
@@ -519,13 +519,14 @@ export const familyGroups: readonly FamilyGroup[] = [
         ['thread'],
         'event_loop_delay_seconds',
         'Event loop delay, sampled at least twice per second.',
-        ({ loopDelay }) => by('thread', loopDelay),
+        ({ loopDelay }) => seriesBy('thread', loopDelay),
       ),
       counters(
         ['mode'],
         'cpu_seconds_total',
         'CPU time, in `user` or `system` mode.',
-        ({ cpuMicroseconds: { user, system } }) => by('mode', { user: user / 1e6, system: system / 1e6 }),
+        ({ cpuMicroseconds: { user, system } }) =>
+          seriesBy('mode', { user: user / 1e6, system: system / 1e6 }),
       ),
       gauge(
         'open_files',
@@ -546,9 +547,9 @@ export const familyGroups: readonly FamilyGroup[] = [
           'receive a 503.',
         ({ memoryBudget }) => memoryBudget.usedBytes,
       ),
-      ofHeaps('heap_used_bytes', 'JavaScript heap in use.', ({ usedBytes }) => usedBytes),
-      ofHeaps('heap_size_bytes', 'JavaScript heap reserved.', ({ sizeBytes }) => sizeBytes),
-      ofHeaps(
+      heapFamily('heap_used_bytes', 'JavaScript heap in use.', ({ usedBytes }) => usedBytes),
+      heapFamily('heap_size_bytes', 'JavaScript heap reserved.', ({ sizeBytes }) => sizeBytes),
+      heapFamily(
         'external_memory_bytes',
         'Memory held by JavaScript objects outside the heap.',
         ({ externalBytes }) => externalBytes,
@@ -561,11 +562,11 @@ export const familyGroups: readonly FamilyGroup[] = [
 type ReadOne = (snapshot: MetricsSnapshot) => number | undefined
 
 function counter(name: string, help: string, read: ReadOne): Family {
-  return counters([], name, help, (snapshot) => one(read(snapshot)))
+  return counters([], name, help, (snapshot) => singleSeries(read(snapshot)))
 }
 
 function gauge(name: string, help: string, read: ReadOne): Family {
-  return gauges([], name, help, (snapshot) => one(read(snapshot)))
+  return gauges([], name, help, (snapshot) => singleSeries(read(snapshot)))
 }
 
 function counters(labels: readonly string[], name: string, help: string, read: Family['read']): Family {
@@ -580,33 +581,33 @@ function histogram(labels: readonly string[], name: string, help: string, read: 
   return { name: `troop_${name}`, type: 'histogram', help, labels, read }
 }
 
-function ofCaches(
-  make: typeof counters,
+function cacheFamily(
+  createFamily: typeof counters,
   name: string,
   help: string,
   read: (counters: CacheCounters) => number,
 ): Family {
-  return make(['level'], `cache_${name}`, help, ({ caches: { node, workers } }) =>
-    by('level', { node: read(node), workers: read(workers) }),
+  return createFamily(['level'], `cache_${name}`, help, ({ caches: { node, workers } }) =>
+    seriesBy('level', { node: read(node), workers: read(workers) }),
   )
 }
 
-function ofHeaps(name: string, help: string, read: (heap: HeapUse) => number): Family {
+function heapFamily(name: string, help: string, read: (heap: HeapUse) => number): Family {
   return gauges(['thread'], name, help, ({ heaps: { agent, workers } }) =>
-    by('thread', { agent: read(agent), workers: workers && read(workers) }),
+    seriesBy('thread', { agent: read(agent), workers: workers && read(workers) }),
   )
 }
 
-function answersOf(proxy: ProxyCounters): Record<string, number> {
+function responsesByStatus(proxy: ProxyCounters): Record<string, number> {
   const none = record(statusesShown, () => 0)
   return { ...none, ...Object.fromEntries(proxy.responses) }
 }
 
-/** @param name  in sentences */
+/** @param name  the word for `kind` in help texts */
 function familiesOf(kind: SubjectKind, name: string): readonly Family[] {
-  // The requests of other routes count for their service.
+  // The requests of a route with a service are counted for that service.
   const holder = kind === 'route' ? 'route without a service' : name
-  /** Omits those without traffic. */
+  /** Omits the APIs, routes or services without traffic. */
   const latencies = ({ subjects }: MetricsSnapshot, latency: SubjectLatency) =>
     [...subjects[kind]].flatMap(([label, counts]) => {
       const value = counts.latency(latency)
@@ -654,7 +655,7 @@ function familiesOf(kind: SubjectKind, name: string): readonly Family[] {
 }
 
 function failuresOf({ failures }: ProxyCounters): readonly Series[] {
-  // A status ends an attempt only if another one follows.
+  // The reason `status` only applies to attempts that are retried, so no request fails with it.
   return upstreamFailureReasons
     .filter((reason) => reason !== 'status')
     .map((reason) => ({
@@ -670,12 +671,12 @@ function upstreamConnectionsOf(proxy: ProxyCounters): Record<string, number> {
 }
 
 /** A single series without labels. */
-function one(value: Series['value']): readonly Series[] {
+function singleSeries(value: Series['value']): readonly Series[] {
   return [{ labels: {}, value }]
 }
 
 /** One series per label value. */
-function by(label: string, values: Readonly<Record<string, Series['value']>>): readonly Series[] {
+function seriesBy(label: string, values: Readonly<Record<string, Series['value']>>): readonly Series[] {
   return Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }))
 }
 

@@ -1,4 +1,4 @@
-// The state of a node at the time of a scrape, from which its metrics are made.
+// The state of a node at the time of a scrape, from which its metrics are computed.
 
 import type { Histogram } from '../../base/histogram.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -16,7 +16,7 @@ import type { Health } from '../../proxy/balancing/monitored-upstream.ts'
 import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { SubjectCounts, SubjectKind } from '../../proxy/stats/subject-counters.ts'
 import type { CopyState } from '../../reports/copy-state.ts'
-import type { CertificateEnd } from '../problems/findings.ts'
+import type { CertificateExpiry } from '../problems/findings.ts'
 
 /** State of a node. Histograms are in ms. */
 export interface MetricsSnapshot {
@@ -24,23 +24,23 @@ export interface MetricsSnapshot {
   readonly name: string
   readonly uptimeMs: number
   readonly proxy: ProxyCounters
-  /** By name, see subject-series.ts. */
+  /** The counts for each API, route and service, by name; see subject-series.ts. */
   readonly subjects: Readonly<Record<SubjectKind, ReadonlyMap<string, SubjectCounts>>>
-  /** The counters of the main thread's resolver, which follows the names of targets. */
+  /** The counters of the main thread's resolver, which tracks the host names of targets. */
   readonly targetLookups: ProxyCounters
-  /** Of all targets of upstreams. */
+  /** The health of all upstream targets. */
   readonly targets: readonly TargetState[]
   readonly hasStreamListener: boolean
   /** Stored rows that this node can't run. */
   readonly closedRows: number
-  readonly certificates: readonly CertificateEnd[]
-  /** Of the access logs and of file-log. */
+  readonly certificates: readonly CertificateExpiry[]
+  /** Lines dropped from the access logs and by file-log. */
   readonly droppedLines: number
-  /** Of limit-conn. */
+  /** The slot counts of the limit-conn plugin. */
   readonly permits: PermitCounts
   readonly plugins: Readonly<Record<PluginCounter, number>>
-  /** Counted by plugins. */
-  readonly series: Pick<SeriesTable, 'read' | 'summed'>
+  /** The series that plugins record. */
+  readonly series: Pick<SeriesTable, 'read' | 'overflowCount'>
   readonly workers: {
     readonly running: number
     readonly wanted: number
@@ -53,10 +53,10 @@ export interface MetricsSnapshot {
   /** The node's own cache (L2), and the sum of its workers' caches (L1). */
   readonly caches: { readonly node: CacheCounters; readonly workers: CacheCounters }
   readonly filter: FilterStats
-  /** Null before the first load. */
+  /** The log position that this node has applied. Null before the first load. */
   readonly applied: Position | null
   readonly head: Position
-  /** Undefined if it has never been confirmed. */
+  /** Time since this node last confirmed that it is up to date; undefined if it never has. */
   readonly freshnessMs: number | undefined
   readonly propagation: Readonly<Record<DeliveryPath, Histogram>>
   readonly followed: FollowerStats
@@ -83,7 +83,7 @@ export interface MetricsSnapshot {
 export interface TargetState {
   readonly upstream: string
   readonly target: string
-  /** Empty if the target has none. */
+  /** Empty if the target has no address. */
   readonly address: string
   readonly health: Health
 }
@@ -95,7 +95,7 @@ export interface HeapUse {
   readonly externalBytes: number
 }
 
-/** Omitted without a value. */
+/** A series without a value is omitted from the output. */
 export interface Series {
   readonly labels: Readonly<Record<string, string>>
   readonly value: number | Histogram | undefined

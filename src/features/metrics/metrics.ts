@@ -23,23 +23,24 @@ import { pluginFamilies } from './plugin-families.ts'
 export const metrics = defineFeature((node) => {
   const { workers, lifecycle, setup, services } = node
   const series = new SeriesTable(services.clock)
-  const ownDelay = new Histogram(loopDelayBoundsMs)
+  const mainThreadDelay = new Histogram(loopDelayBoundsMs)
   return {
     /** Returns Prometheus' text format, version 0.0.4. */
     async text(): Promise<string> {
       // Awaited first, so that all other values are from the same moment.
-      const [workerHeaps, ofFeatures] = await Promise.all([
+      const [workerHeaps, featureFamilies] = await Promise.all([
         // If a worker does not respond, the sum would be wrong.
         workers.heaps().then(heapUse, () => undefined),
         readFeatures(node.features),
         workers.collect('takeSeries', [], (growths) => series.merge(growths), 'metricsMs'),
       ])
       const heaps = { agent: heapUse([getHeapStatistics()]), workers: workerHeaps }
-      const loopDelay = { agent: ownDelay, workers: workers.loopDelay() }
+      const loopDelay = { agent: mainThreadDelay, workers: workers.loopDelay() }
       const snapshot = { ...readNode(node), heaps, series, loopDelay }
-      return exposition(snapshot, [...ofFeatures, ...pluginFamilies(setup.plugins)])
+      return exposition(snapshot, [...featureFamilies, ...pluginFamilies(setup.plugins)])
     },
-    onProxyOpen: () => lifecycle.resources.use('metrics', new LoopDelay(services.clock, ownDelay)).start(),
+    onProxyOpen: () =>
+      lifecycle.resources.use('metrics', new LoopDelay(services.clock, mainThreadDelay)).start(),
   }
 })
 
@@ -110,7 +111,7 @@ export async function exposition(
   snapshot: MetricsSnapshot,
   further: readonly Family[] = [],
 ): Promise<string> {
-  // Imported on demand, to keep the start short.
+  // Imported on demand, to keep startup short.
   const { Registry } = await import('@prometheus-io/client')
   const registry = new Registry()
   const shipped = familyGroups.flatMap(({ families }) => families)
@@ -119,7 +120,7 @@ export async function exposition(
 }
 
 /**
- * The library's metrics count for themselves. This object provides the part that `Registry` uses, which is
+ * The library's metrics keep their own counts. This object provides the part that `Registry` uses, which is
  * less than its type requires.
  */
 function metricOf(family: Family, snapshot: MetricsSnapshot): Metric<string> {
@@ -141,22 +142,22 @@ interface Value {
   readonly value: number
 }
 
-/** @param unitMs  histograms are measured in ms */
+/** @param unitMs  the output unit in ms; histograms are measured in ms */
 function valuesOf(name: string, { labels, value }: Series, unitMs: number): readonly Value[] {
   if (value === undefined) return []
   if (typeof value === 'number') return [{ metricName: name, labels, value }]
   const { bounds, counts, sum } = value
-  let below = 0
+  let cumulative = 0
   const buckets = counts.map((count, i) => {
     const boundMs = bounds[i]
     const le = boundMs === undefined ? '+Inf' : boundMs / unitMs
-    below += count
-    return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: below }
+    cumulative += count
+    return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: cumulative }
   })
   return [
     ...buckets,
     { metricName: `${name}_sum`, labels, value: sum / unitMs },
-    { metricName: `${name}_count`, labels, value: below },
+    { metricName: `${name}_count`, labels, value: cumulative },
   ]
 }
 

@@ -4,7 +4,7 @@ import type { Plugin } from '../../plugins/api/plugin.ts'
 import { serversOf } from '../../plugins/api/plugin-server.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 import { servesTraffic } from '../../settings/roles.ts'
-import { downPluginsQuestion } from '../abilities/cluster-abilities.ts'
+import { downPluginsQuery } from '../abilities/cluster-abilities.ts'
 import type { ServerSet } from './server-set.ts'
 import type { Supervisor } from './supervisor.ts'
 
@@ -40,13 +40,14 @@ function createPluginServers({ setup, services, lifecycle }: FeatureNode) {
 
   return {
     running,
-    answers: downPluginsQuestion.handleWith(() =>
+    answers: downPluginsQuery.handleWith(() =>
       down().flatMap(({ server }) => server.plugins.map(({ name }) => name)),
     ),
     problems: () => down().map(problemOf),
     async start() {
       lifecycle.resources.defer('plugin servers', () => set?.stop())
-      // A server that does not answer closes only its own routes, so the node starts in any case.
+      // A server that does not respond fails only the requests that use its plugins, so the node starts in
+      // any case.
       await prepare(setup.plugins)
       set?.commit()
     },

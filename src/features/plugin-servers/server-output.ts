@@ -2,12 +2,12 @@
 import type { Readable } from 'node:stream'
 import { stripVTControlCharacters } from 'node:util'
 
-/** A line without an end must not fill the memory. */
+/** A line without a newline must not fill the memory. */
 const lineLengthMax = 8192
 
 const routineLines = [
   /^\s*$/,
-  // Servers report each probe.
+  // Servers log this for each health probe.
   /no plugin instance #-1/,
   // The JavaScript server rejects the errors of PDK calls, as msgpack-wire.ts intends.
   /method step_error not implemented/,
@@ -23,11 +23,11 @@ export function readServerLines(stream: Readable, onLine: (line: string) => void
     if (!routineLines.some((pattern) => pattern.test(line))) onLine(line)
   }
 
-  let rest = ''
-  stream.on('end', () => report(rest))
-  stream.on('data', (piece: string) => {
-    const lines = (rest + piece).split('\n').map((line) => line.slice(0, lineLengthMax))
-    rest = lines.pop() ?? ''
+  let partialLine = ''
+  stream.on('end', () => report(partialLine))
+  stream.on('data', (chunk: string) => {
+    const lines = (partialLine + chunk).split('\n').map((line) => line.slice(0, lineLengthMax))
+    partialLine = lines.pop() ?? ''
     lines.forEach(report)
   })
 }

@@ -1,10 +1,10 @@
-// The servers of a node, and their replacement by a reload. A new process takes the socket over while the old
-// one still runs, so a reload brings new code and fails no request.
+// The plugin servers of a node, and their replacement by a reload. A new process takes the socket over while
+// the old one still runs, so a reload brings new code and fails no request.
 import { isDeepStrictEqual } from 'node:util'
 import { type PluginServer, ServerUnusable } from '../../plugins/api/plugin-server.ts'
 import { Supervisor, type SupervisorOptions } from './supervisor.ts'
 
-/** The phases that a replaced server has begun get this time to end. */
+/** A replaced server gets this much time to finish the plugin phases that it has begun. */
 const overlapMs = 5000
 
 export class ServerSet {
@@ -20,14 +20,14 @@ export class ServerSet {
 
   /**
    * Starts the servers that are new or may have changed.
-   * @returns the failure of a process that does not answer, unless its server was down before
+   * @returns the failure of a process that does not respond, unless its server was down before
    */
   async prepare(servers: readonly PluginServer[]): Promise<Error | undefined> {
     const down = this.running.filter(({ failure }) => failure).map(({ server }) => server.name)
     this.#next = servers.map((server) => this.#findUnchanged(server) ?? new Supervisor(server, this.#options))
-    for (const one of this.#leaving) one.suspend()
-    await Promise.all(this.#coming.map((one) => one.start()))
-    const failed = this.#coming.find(
+    for (const supervisor of this.#outgoing) supervisor.suspend()
+    await Promise.all(this.#incoming.map((supervisor) => supervisor.start()))
+    const failed = this.#incoming.find(
       ({ server, failure }) => failure && server.start && !down.includes(server.name),
     )
     return (
@@ -36,34 +36,40 @@ export class ServerSet {
   }
 
   commit(): void {
-    for (const one of this.#leaving) {
-      one.forgetSocket()
-      this.#replaced.add(one)
-      this.#options.clock.after(overlapMs, () => one.stop().then(() => this.#replaced.delete(one)))
+    for (const supervisor of this.#outgoing) {
+      supervisor.removeBackupSocket()
+      this.#replaced.add(supervisor)
+      this.#options.clock.after(overlapMs, () =>
+        supervisor.stop().then(() => this.#replaced.delete(supervisor)),
+      )
     }
     this.running = this.#next
   }
 
   async revert(): Promise<void> {
-    await Promise.all(this.#coming.map((one) => one.stop()))
-    for (const one of this.#leaving) one.resume()
+    await Promise.all(this.#incoming.map((supervisor) => supervisor.stop()))
+    for (const supervisor of this.#outgoing) supervisor.resume()
     this.#next = this.running
   }
 
   async stop(): Promise<void> {
-    await Promise.all([...this.running, ...this.#coming, ...this.#replaced].map((one) => one.stop()))
+    await Promise.all(
+      [...this.running, ...this.#incoming, ...this.#replaced].map((supervisor) => supervisor.stop()),
+    )
   }
 
-  get #coming(): Supervisor[] {
-    return this.#next.filter((one) => !this.running.includes(one))
+  get #incoming(): Supervisor[] {
+    return this.#next.filter((supervisor) => !this.running.includes(supervisor))
   }
 
-  get #leaving(): Supervisor[] {
-    return this.running.filter((one) => !this.#next.includes(one))
+  get #outgoing(): Supervisor[] {
+    return this.running.filter((supervisor) => !this.#next.includes(supervisor))
   }
 
   #findUnchanged(server: PluginServer): Supervisor | undefined {
     if (server.start && server.codeVersion === undefined) return undefined
-    return this.running.find((one) => !one.failure && isDeepStrictEqual(one.server, server))
+    return this.running.find(
+      (supervisor) => !supervisor.failure && isDeepStrictEqual(supervisor.server, server),
+    )
   }
 }

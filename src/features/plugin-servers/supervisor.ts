@@ -1,4 +1,4 @@
-// Keeps one plugin server running, and knows whether it answers.
+// Keeps one plugin server running, and tracks whether it responds.
 import { linkSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
@@ -18,10 +18,13 @@ export interface SupervisorOptions {
 }
 
 interface ServerProcess extends ServerCommand {
-  /** The stamp of the socket before this process began. That socket must not answer for it. */
-  readonly formerStamp: string | undefined
-  hasAnswered: boolean
-  /** The time at which a Python plugin last raised an exception, until a later probe is answered. */
+  /**
+   * Identifies the socket file that existed before this process started. A response on that socket must not
+   * count for this process.
+   */
+  readonly previousSocketId: string | undefined
+  hasResponded: boolean
+  /** The time at which a Python plugin last raised an exception, until a later probe succeeds. */
   raisedAt?: number | undefined
   /** Why the supervisor has killed the process. */
   killedFor?: string
@@ -30,8 +33,8 @@ interface ServerProcess extends ServerCommand {
 }
 
 /** A request can crash a server, so a growing pause would let one client keep it down. */
-const startsApartMs = 250
-const probesApartMs = { up: 2000, down: 50 }
+const restartIntervalMs = 250
+const probeIntervalMs = { up: 2000, down: 50 }
 /** A server with plugins in TypeScript compiles them first. */
 const startLimitMs = 20_000
 /** A probe can wait for a slow phase until the timeout, but the status reports it after this time. */
@@ -42,32 +45,32 @@ const pythonPhaseRunner = 'in _handler_event_func'
 
 export class Supervisor {
   readonly server: PluginServer
-  /** Undefined while the server answers. */
+  /** Why the server is down; undefined while it responds. */
   failure: string | undefined = 'it has not responded yet'
   restarts = 0
   readonly #options: SupervisorOptions
   readonly #throttle: LogThrottle
   readonly #loop: Loop
   readonly #started = Promise.withResolvers<void>()
-  readonly #keptSocket: string
+  readonly #backupSocket: string
   #process: ServerProcess | undefined
   #launchedAt: number | undefined
   #isSuspended = false
-  /** The processes in a row that were killed before they listened. */
+  /** The number of consecutive processes that were killed before they listened. */
   #hungStarts = 0
 
   constructor(server: PluginServer, options: SupervisorOptions) {
     this.server = server
     this.#options = options
     this.#throttle = new LogThrottle(options.clock)
-    this.#keptSocket = `${server.socket}.${process.pid}`
+    this.#backupSocket = `${server.socket}.${process.pid}`
     this.#loop = every(options.clock, async () => {
       if (!this.#isSuspended) await this.#check()
-      return this.failure ? probesApartMs.down : probesApartMs.up
+      return this.failure ? probeIntervalMs.down : probeIntervalMs.up
     })
   }
 
-  /** Resolves when the server has answered or ended, or at the limit. `failure` tells which. */
+  /** Resolves when the server has responded or exited, or at the time limit. `failure` shows which. */
   async start(): Promise<void> {
     this.#loop.start()
     await waitAtMost(this.#options.clock, startLimitMs, this.#started.promise)
@@ -75,23 +78,23 @@ export class Supervisor {
   }
 
   /**
-   * Leaves the socket's path to a successor. The process goes on, but is not started again. Its socket gets a
-   * second name, since the successor deletes the first one and may then fail.
+   * Frees the socket's path for a replacement process. This process keeps running, but is not restarted. Its
+   * socket gets a second name (a hard link), since the replacement deletes the first one and may then fail.
    */
   suspend(): void {
     this.#isSuspended = true
-    this.#changeFiles(() => linkSync(this.server.socket, this.#keptSocket))
+    this.#changeFiles(() => linkSync(this.server.socket, this.#backupSocket))
   }
 
   resume(): void {
-    this.#changeFiles(() => renameSync(this.#keptSocket, this.server.socket))
+    this.#changeFiles(() => renameSync(this.#backupSocket, this.server.socket))
     // A rename does nothing if both names still lead to the same file.
-    this.forgetSocket()
+    this.removeBackupSocket()
     this.#isSuspended = false
   }
 
-  forgetSocket(): void {
-    this.#changeFiles(() => rmSync(this.#keptSocket, { force: true }))
+  removeBackupSocket(): void {
+    this.#changeFiles(() => rmSync(this.#backupSocket, { force: true }))
   }
 
   async stop(): Promise<void> {
@@ -118,7 +121,7 @@ export class Supervisor {
   #killIfBroken(probed: ServerProcess, error: unknown): void {
     const now = this.#options.clock.monotonic()
     probed.failingSince ??= now
-    const hasLostSocket = probed.hasAnswered && ['ENOENT', 'ECONNREFUSED'].includes(codeOf(error) ?? '')
+    const hasLostSocket = probed.hasResponded && ['ENOENT', 'ECONNREFUSED'].includes(codeOf(error) ?? '')
     const keepsFailing = now - probed.failingSince > this.server.timeoutMs
     if (error instanceof ServerSilent || hasLostSocket || keepsFailing)
       this.#kill(probed, describeError(error))
@@ -129,17 +132,17 @@ export class Supervisor {
     broken.kill()
   }
 
-  #launch(words: readonly string[]): void {
+  #launch(argv: readonly string[]): void {
     const now = this.#options.clock.monotonic()
     if (this.#launchedAt !== undefined) {
-      if (now - this.#launchedAt < startsApartMs) return
+      if (now - this.#launchedAt < restartIntervalMs) return
       this.restarts++
     }
     this.#launchedAt = now
     this.#changeFiles(() => mkdirSync(dirname(this.server.socket), { recursive: true, mode: 0o700 }))
-    const formerStamp = socketFileId(this.server)
-    const command = startCommand(words, this.#options.cwd)
-    this.#process = { ...command, formerStamp, hasAnswered: false }
+    const previousSocketId = socketFileId(this.server)
+    const command = startCommand(argv, this.#options.cwd)
+    this.#process = { ...command, previousSocketId, hasResponded: false }
     for (const stream of [command.stdout, command.stderr])
       readServerLines(stream, (line) => this.#onLine(line))
     void command.ended.then((end) => {
@@ -153,7 +156,10 @@ export class Supervisor {
   async #probe(): Promise<void> {
     const probed = this.#process
     const { clock } = this.#options
-    if (probed?.hasAnswered === false && [undefined, probed.formerStamp].includes(socketFileId(this.server)))
+    if (
+      probed?.hasResponded === false &&
+      [undefined, probed.previousSocketId].includes(socketFileId(this.server))
+    )
       return this.#awaitSocket(probed)
     const begunAt = clock.monotonic()
     const link = await ServerLink.open(this.server, clock)
@@ -164,7 +170,7 @@ export class Supervisor {
     await link.useOnce((wire) => wire.probe()).finally(() => slow.cancel())
     if (probed !== this.#process) return
     if (probed) {
-      probed.hasAnswered = true
+      probed.hasResponded = true
       probed.failingSince = undefined
       if (probed.raisedAt !== undefined && probed.raisedAt < begunAt) probed.raisedAt = undefined
     }
@@ -174,7 +180,7 @@ export class Supervisor {
     this.#started.resolve()
   }
 
-  /** The limit doubles with each killed process, so that a server with a slow start comes up in the end. */
+  /** The limit doubles with each killed process, so that a server with a slow start comes up eventually. */
   #awaitSocket(starting: ServerProcess): void {
     const reason = `it has not created the socket ${this.server.socket}`
     // After a crash, its cause is the more useful reason.
@@ -196,8 +202,12 @@ export class Supervisor {
 
   #fail(reason: string): void {
     this.failure = reason
-    this.#throttle.log(reason, (keptBack) =>
-      this.#options.logger.error('a plugin server is down', { server: this.server.name, reason, keptBack }),
+    this.#throttle.log(reason, (suppressed) =>
+      this.#options.logger.error('a plugin server is down', {
+        server: this.server.name,
+        reason,
+        keptBack: suppressed,
+      }),
     )
   }
 
@@ -207,7 +217,7 @@ export class Supervisor {
     if (!this.#process || !line.includes(pythonPhaseRunner)) return
     this.#process.raisedAt = clock.monotonic()
     // The delay lets the server finish the traceback.
-    clock.after(probesApartMs.down, () => this.#killIfBlocked())
+    clock.after(probeIntervalMs.down, () => this.#killIfBlocked())
   }
 
   /** A failure needs no handling here: the next probe finds a socket that is missing. */

@@ -1,4 +1,4 @@
-// The main thread's side of plugins: what their Admin routes may use, and their questions to all nodes.
+// The main thread's side of plugins: what their Admin routes may use, and their queries to all nodes.
 
 import { z } from 'zod'
 import type { PluginRoute } from '../../admin/kong3/routes/plugin-routes.ts'
@@ -15,29 +15,29 @@ import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
 
 export interface PluginHostsDeps
   extends Pick<NodeAdminHost, 'logger' | 'clock' | 'writer' | 'responseCache'> {
-  readonly cluster: Pick<Cluster, 'ask' | 'name'>
-  /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
+  readonly cluster: Pick<Cluster, 'queryAll' | 'name'>
+  /** Returns the plugins for Kong 0.8 APIs, which include the custom plugins. A reload changes them. */
   readonly plugins: () => readonly Plugin[]
 }
 
 /**
- * Carries the questions of custom plugins. Those of shipped plugins are messages of their own, under their
- * names.
+ * The RPC method for all queries of custom plugins. Each query of a built-in plugin has its own method, with
+ * the query's name.
  */
 const customMethod = 'ask-plugin'
 
 /** Wire format: fields may only be added. */
-const customQuestion = z.object({ plugin: z.string(), question: z.string(), params: z.unknown() })
+const customQuery = z.object({ plugin: z.string(), question: z.string(), params: z.unknown() })
 
-/** Returns the messages that the cluster hands to plugins. */
-export function pluginAnswers(hosts: PluginHosts): QueryHandlers {
-  const shipped = gatewayPlugins.flatMap((plugin) =>
+/** Returns the handlers for the cluster queries that go to plugins. */
+export function pluginHandlers(hosts: PluginHosts): QueryHandlers {
+  const builtIn = gatewayPlugins.flatMap((plugin) =>
     Object.keys(plugin.answers ?? {}).map((question) => [
       question,
-      (params: unknown) => hosts.answer(plugin, question, params),
+      (params: unknown) => hosts.handleQuery(plugin, question, params),
     ]),
   )
-  return { ...Object.fromEntries(shipped), [customMethod]: (params) => hosts.answerCustom(params) }
+  return { ...Object.fromEntries(builtIn), [customMethod]: (params) => hosts.handleCustomQuery(params) }
 }
 
 export class PluginHosts {
@@ -49,8 +49,8 @@ export class PluginHosts {
   }
 
   /**
-   * Returns the Admin routes of shipped and custom plugins.
-   * @param plugins  the plugins for APIs
+   * Returns the Admin routes of built-in and custom plugins.
+   * @param plugins  the plugins for Kong 0.8 APIs, which include the custom plugins
    */
   routesOf(plugins: readonly Plugin[]): readonly PluginRoute[] {
     return routePlugins(plugins).flatMap((plugin) =>
@@ -62,35 +62,37 @@ export class PluginHosts {
     )
   }
 
-  async answer(plugin: Plugin, question: string, params: unknown): Promise<Json> {
+  async handleQuery(plugin: Plugin, question: string, params: unknown): Promise<Json> {
     const { answers = {} } = plugin
     const host = this.hostOf(plugin)
     try {
       if (!Object.hasOwn(answers, question)) throw new TypeError(`there is no answer to ${question}`)
-      return asSent(await runInScope(plugin, () => answers[question]?.(asSent(params) as JsonObject, host)))
+      return jsonRoundTrip(
+        await runInScope(plugin, () => answers[question]?.(jsonRoundTrip(params) as JsonObject, host)),
+      )
     } catch (error) {
       host.logger.error('a plugin failed to answer a question', { question, error })
       throw error
     }
   }
 
-  async answerCustom(message: unknown): Promise<Json> {
-    const { plugin: name, question, params } = customQuestion.parse(message)
+  async handleCustomQuery(message: unknown): Promise<Json> {
+    const { plugin: name, question, params } = customQuery.parse(message)
     const plugin = this.#deps.plugins().find((one) => one.name === name)
     if (!plugin) throw new TypeError(`this node has no plugin ${name}`)
-    return this.answer(plugin, question, params)
+    return this.handleQuery(plugin, question, params)
   }
 
-  /** A plugin's host outlasts reloads, so that what the plugin keeps by it does, too. */
+  /** A plugin's host survives reloads, so that state which the plugin keys by its host survives too. */
   hostOf(plugin: Plugin): NodeAdminHost {
-    const isShipped = gatewayPlugins.includes(plugin)
-    const key = `${isShipped ? 'shipped' : 'custom'} ${plugin.name}`
-    const host = this.#hosts.get(key) ?? this.#createHost(plugin.name, isShipped)
+    const isBuiltIn = gatewayPlugins.includes(plugin)
+    const key = `${isBuiltIn ? 'shipped' : 'custom'} ${plugin.name}`
+    const host = this.#hosts.get(key) ?? this.#createHost(plugin.name, isBuiltIn)
     this.#hosts.set(key, host)
     return host
   }
 
-  #createHost(plugin: string, isShipped: boolean): NodeAdminHost {
+  #createHost(plugin: string, isBuiltIn: boolean): NodeAdminHost {
     const { cluster, logger, clock, writer, responseCache } = this.#deps
     return {
       // A node can get a new name while it runs.
@@ -102,11 +104,13 @@ export class PluginHosts {
       writer,
       responseCache,
       askAll: (question, params = {}) =>
-        isShipped ? this.#ask(question, params) : this.#ask(customMethod, { plugin, question, params }),
+        isBuiltIn
+          ? this.#queryAll(question, params)
+          : this.#queryAll(customMethod, { plugin, question, params }),
     }
   }
 
-  async #ask(method: string, params: JsonObject): Promise<NodeAnswers> {
+  async #queryAll(method: string, params: JsonObject): Promise<NodeAnswers> {
     const answers: Record<string, Json> = {}
     const unanswered: string[] = []
     for (const [name, reply] of await this.#deps.cluster.queryAll(method, params)) {
@@ -118,9 +122,9 @@ export class PluginHosts {
 }
 
 /**
- * This node's own question and answer pass through JSON like those of other nodes, so that one node behaves
- * as many do.
+ * This node's own query and reply pass through JSON like those of other nodes, so that a single node behaves
+ * like a cluster.
  */
-function asSent(value: unknown): Json {
+function jsonRoundTrip(value: unknown): Json {
   return JSON.parse(JSON.stringify(value ?? null))
 }

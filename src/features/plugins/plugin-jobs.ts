@@ -1,4 +1,5 @@
-// Runs the background job of each plugin for as long as it has a configuration for all routes.
+// Runs the background job of each plugin for as long as it has a global configuration (one without a route or
+// service).
 
 import { isDeepStrictEqual } from 'node:util'
 import { sql } from 'kysely'
@@ -32,7 +33,7 @@ export interface PluginJobsDeps {
   readonly agent: Pick<Agent, 'catalog' | 'events' | 'store' | 'cluster' | 'publish'>
   readonly database: Pick<Database, 'primary' | 'keyring'>
   readonly hosts: Pick<PluginHosts, 'hostOf'>
-  /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
+  /** Returns the plugins for Kong 0.8 APIs, which include the custom plugins. A reload changes them. */
   readonly plugins: () => readonly Plugin[]
   readonly config: () => Config
   readonly vaultSources: () => VaultSources
@@ -62,7 +63,7 @@ export class PluginJobs {
   readonly #jobs = new Map<string, RunningJob>()
   /** Includes the jobs that were aborted and have not returned yet. */
   readonly #runs = new Set<Promise<void>>()
-  #withJobs: readonly Plugin[] = []
+  #pluginsWithJobs: readonly Plugin[] = []
   #watch: { end(): void } | undefined
 
   constructor(deps: PluginJobsDeps) {
@@ -70,7 +71,9 @@ export class PluginJobs {
   }
 
   get failures(): readonly (JobFailure & { readonly plugin: string })[] {
-    return [...this.#jobs].flatMap(([plugin, { failures }]) => failures.map((one) => ({ plugin, ...one })))
+    return [...this.#jobs].flatMap(([plugin, { failures }]) =>
+      failures.map((failure) => ({ plugin, ...failure })),
+    )
   }
 
   get problems(): readonly RowProblem[] {
@@ -89,40 +92,41 @@ export class PluginJobs {
   }
 
   reload(): void {
-    this.#withJobs = routePlugins(this.#deps.plugins()).filter(({ backgroundJob }) => backgroundJob)
+    this.#pluginsWithJobs = routePlugins(this.#deps.plugins()).filter(({ backgroundJob }) => backgroundJob)
     this.#restart()
   }
 
-  /** A restart can cost a job its work, so only the jobs that have read a file begin again. */
+  /** A restart can lose a job's progress, so only the jobs that have read a vault file are restarted. */
   onVaultFilesChanged(): void {
-    for (const [name, { vaults }] of this.#jobs) if (vaults.usesFiles) this.#end(name)
-    this.#follow()
+    for (const [name, { vaults }] of this.#jobs) if (vaults.usesFiles) this.#stopJob(name)
+    this.#syncJobs()
   }
 
   async stop(): Promise<void> {
     this.#watch?.end()
-    this.#withJobs = []
+    this.#pluginsWithJobs = []
     this.#restart()
     await waitAtMost(this.#deps.clock, stopLimitMs, Promise.all(this.#runs).then())
   }
 
   #apply(changes: readonly RowChange[]): void {
     const { plugins, vaults } = gatewayTables
-    const hasJob = (row: Row | null | undefined) => this.#withJobs.some(({ name }) => name === row?.name)
-    const isOfJob = ({ entity, old, new: row }: RowChange) =>
+    const hasJob = (row: Row | null | undefined) =>
+      this.#pluginsWithJobs.some(({ name }) => name === row?.name)
+    const concernsJob = ({ entity, old, new: row }: RowChange) =>
       entity === plugins.name && (hasJob(old) || hasJob(row))
     if (changes.some(({ entity }) => entity === vaults.name)) this.#restart()
-    else if (changes.some(isOfJob)) this.#follow()
+    else if (changes.some(concernsJob)) this.#syncJobs()
   }
 
   #restart(): void {
-    for (const name of this.#jobs.keys()) this.#end(name)
-    this.#follow()
+    for (const name of this.#jobs.keys()) this.#stopJob(name)
+    this.#syncJobs()
   }
 
   /** Makes the running jobs match the stored configurations. */
-  #follow(): void {
-    for (const plugin of this.#withJobs) {
+  #syncJobs(): void {
+    for (const plugin of this.#pluginsWithJobs) {
       const row = this.#deps.agent.catalog
         .rows(gatewayTables.plugins)
         .find(
@@ -130,17 +134,17 @@ export class PluginJobs {
             name === plugin.name && enabled !== false && !route && !service,
         )
       if (isDeepStrictEqual(row, this.#jobs.get(plugin.name)?.row)) continue
-      this.#end(plugin.name)
-      if (row) this.#begin(plugin, row)
+      this.#stopJob(plugin.name)
+      if (row) this.#startJob(plugin, row)
     }
   }
 
-  #end(name: string): void {
+  #stopJob(name: string): void {
     this.#jobs.get(name)?.stopping.abort()
     this.#jobs.delete(name)
   }
 
-  #begin(plugin: Plugin, row: Row): void {
+  #startJob(plugin: Plugin, row: Row): void {
     const vaults = new Vaults(this.#deps.vaultSources)
     for (const vault of this.#deps.agent.catalog.rows(gatewayTables.vaults)) vaults.insert(vault)
     const job = { row, stopping: new AbortController(), vaults, failures: [] }
@@ -179,7 +183,7 @@ export class PluginJobs {
       list: (table) => handOver(this.#list(table)),
       transact: (subject, work) => handOver(this.#transact(`job ${plugin.name} ${subject}`, work)),
       watch: (tables, listener) =>
-        this.#watchTables(tables, this.#guarded(plugin, listener), stopping.signal),
+        this.#watchTables(tables, this.#withErrorsCaught(plugin, listener), stopping.signal),
       report(failures) {
         job.failures = failures.slice(0, problemsMax)
       },
@@ -209,18 +213,19 @@ export class PluginJobs {
     const run = async (rows: StoreTransaction) => {
       // The first statement takes the lock, and a job may read the time or act before it reads a row.
       await rows.count()
-      value = await work(openedRows(this.#deps.database.keyring, rows))
+      value = await work(requireDecryptedRows(this.#deps.database.keyring, rows))
     }
     const written = await agent.store.write(onBehalfOfCaller(actor), run, { subjects: [subject] })
-    const isLogged = (name: string) => entitiesOf(plugins()).find((one) => one.name === name)?.logged ?? true
+    const isLogged = (name: string) =>
+      entitiesOf(plugins()).find((failure) => failure.name === name)?.logged ?? true
     if (!written.rows.some(({ entity }) => isLogged(entity))) return { value, lagging: [] }
     const { lagging } = await agent.publish(written, config()['cluster.ack_timeout'])
-    const gone = agent.cluster.members().filter(({ status }) => status === 'failed' || status === 'left')
-    return { value, lagging: lagging.filter((name) => !gone.some((member) => member.name === name)) }
+    const departed = agent.cluster.members().filter(({ status }) => status === 'failed' || status === 'left')
+    return { value, lagging: lagging.filter((name) => !departed.some((member) => member.name === name)) }
   }
 
   /** A listener runs while the node applies a change, which its error must not interrupt. */
-  #guarded(plugin: Plugin, listener: () => void): () => void {
+  #withErrorsCaught(plugin: Plugin, listener: () => void): () => void {
     return () => {
       try {
         runInScope(plugin, listener)
@@ -242,8 +247,10 @@ export class PluginJobs {
   }
 }
 
-/** A job can delete a damaged row, and cannot read it. */
-function openedRows(keyring: Keyring, rows: JobRows): JobRows {
+/**
+ * Wraps `rows` so that reading a row with an undecryptable secret fails. A job can still delete such a row.
+ */
+function requireDecryptedRows(keyring: Keyring, rows: JobRows): JobRows {
   return {
     read: async (table, where) => checkedDecrypted(keyring, table.name, await rows.read(table, where)),
     insert: (table, row) => rows.insert(table, row),

@@ -1,11 +1,11 @@
-// The parts of plugins that run in the main thread: Admin routes, questions to all nodes, and jobs.
+// The parts of plugins that run in the main thread: Admin routes, queries to all nodes, and jobs.
 
 import { pluginLookupOf } from '../../node/host/network-options.ts'
 import type { FeatureNode } from '../../node/steps/feature.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { byEntity } from '../../node/workers/row-writer.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
-import { PluginHosts, pluginAnswers } from './plugin-hosts.ts'
+import { PluginHosts, pluginHandlers } from './plugin-hosts.ts'
 import { PluginJobs } from './plugin-jobs.ts'
 
 export const plugins = defineFeature(createPlugins, [
@@ -49,9 +49,9 @@ function createPlugins(node: FeatureNode) {
   return {
     jobs,
     routesOf: (loaded: readonly Plugin[]) => hosts.routesOf(loaded),
-    answers: pluginAnswers(hosts),
+    answers: pluginHandlers(hosts),
     problems: () => jobs?.problems ?? [],
-    // A job can make another server call the proxy's ports.
+    // Jobs start only once the proxy listens, because a job can make another server call the proxy's ports.
     onProxyOpen: () => jobs && lifecycle.resources.use('jobs of plugins', jobs).start(),
     reload: () => jobs?.reload(),
     onVaultFilesChanged: () => jobs?.onVaultFilesChanged(),

@@ -1,8 +1,9 @@
-// Warns that bodies have lacked room on disk, since clients and services may not notice the harm.
+// Warns that there has been no disk space for request bodies, since clients and services may not notice the
+// effect.
 import type { DiskLack } from '../../proxy/http/body-disk.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 
-/** Room returns as soon as a large body ends, so a warning must outlast its cause to be seen. */
+/** Space is freed as soon as a large body ends, so a warning must outlast its cause to be seen. */
 const shownMinutes = 5
 
 const causes = [

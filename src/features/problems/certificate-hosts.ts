@@ -3,7 +3,9 @@ import type { Row } from '../../base/json.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
 import type { ProblemMonitor } from './problem-monitor.ts'
 
-/** Each is a series, and a gateway can have thousands. Alerts need those that end first. */
+/**
+ * Each certificate is a metric series, and a gateway can have thousands. Alerts need those that expire first.
+ */
 export const certificatesMax = 100
 
 const hostsMax = 3

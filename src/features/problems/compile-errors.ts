@@ -7,7 +7,10 @@ import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { completeConfig } from '../../proxy/pipeline/stored-config.ts'
 
 export class CompileErrors {
-  /** By digest. A configuration that compiles, or that still waits, has no reason. */
+  /**
+   * The error messages by configuration digest. The value is undefined if a configuration compiles or is
+   * still queued.
+   */
   readonly #reasons = new Map<string, string | undefined>()
   #queue: Promise<unknown> = Promise.resolve()
 

@@ -1,5 +1,6 @@
-// Reports the data planes that a database has dropped because it counted as a copy. If it had moved instead,
-// they still serve: a data plane writes no heartbeats while its control planes are down.
+// Reports the data planes that a database has dropped from its registry because it was treated as a copy of
+// the cluster's database. If it was moved instead, they still serve: a data plane writes no heartbeats while
+// its control planes are down.
 import type { LogView } from '../../admin/server/log-view.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { DroppedDataPlane } from '../../cluster/membership/postgres-identity.ts'
@@ -16,7 +17,7 @@ export class DroppedDataPlanes {
   readonly #deps: DroppedDataPlanesDeps
   #dropped: readonly { readonly name: string; readonly expiresAtMs: number }[] = []
   /** True after a failed read, which the next event repeats. */
-  #isOutdated = false
+  #isStale = false
   #reading = Promise.resolve()
   #watch: { end(): void } | undefined
 
@@ -48,23 +49,23 @@ export class DroppedDataPlanes {
     this.#watch?.end()
   }
 
-  /** A node that runs while another one drops the rows sees their deletion. */
+  /** If another node drops the data planes while this one is running, their deletion arrives as events. */
   #apply(changes: readonly LoggedChange[]): void {
     const matters = ({ entity, new: row }: LoggedChange) =>
       entity === 'nodes' && (!row || this.#dropped.some(({ name }) => name === row.name))
-    if (this.#isOutdated || changes.some(matters)) void this.#read()
+    if (this.#isStale || changes.some(matters)) void this.#read()
   }
 
   #read(): Promise<void> {
     const { read, clock } = this.#deps
-    this.#isOutdated = false
+    this.#isStale = false
     this.#reading = this.#reading.then(async () => {
       try {
         const dropped = await read()
         const nowMs = clock.monotonic()
         this.#dropped = dropped.map(({ name, remainingMs }) => ({ name, expiresAtMs: nowMs + remainingMs }))
       } catch {
-        this.#isOutdated = true
+        this.#isStale = true
       }
     })
     return this.#reading

@@ -1,5 +1,5 @@
 // A node that has reason to expect a configuration, and has no route and no API, is not ready. It stays
-// healthy and keeps its Admin API open, so that it can get one.
+// healthy and keeps its Admin API open, so that it can be given a configuration.
 import type { LogView } from '../../admin/server/log-view.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -7,19 +7,19 @@ import { DatastoreUnusable } from '../../datastore/postgres/errors.ts'
 import type { Notes } from '../../datastore/postgres/notes.ts'
 import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
 
-const consent = '"troop migrations up" accepts an empty gateway'
+const acceptEmptyHint = '"troop migrations up" accepts an empty gateway'
 
-/** `/ready` shows a cause without a token, so no cause may name an address or an entity. */
+/** `/ready` shows a cause without a token, so no cause may mention an address or an entity. */
 const reasons = {
   'other-cluster': {
     cause: 'nodes of another cluster hold a configuration that its database lacks',
     remedy:
       'restore a dump, or import the local copy from one of those nodes ' +
-      `(docs/guides/lost-database.md); ${consent}`,
+      `(docs/guides/lost-database.md); ${acceptEmptyHint}`,
   },
   'import-refused': {
     cause: 'the import from Kong was refused',
-    remedy: `fix the errors and run "troop config import-kong", or apply a file; ${consent}`,
+    remedy: `fix the errors and run "troop config import-kong", or apply a file; ${acceptEmptyHint}`,
   },
   unsent: {
     cause: 'it is waiting for the first one, like a DB-less Kong',
@@ -39,23 +39,26 @@ export interface ExpectedConfigurationDeps {
   /** True if the node has a route or an API. */
   readonly isConfigured: () => boolean
   /**
-   * Given if the node waits for its first configuration. Any entity ends the wait: in a cluster without an
+   * Set if the node waits for its first configuration. Any entity ends the wait: in a cluster without an
    * Ingress, Kong's controller sends a single upstream.
    */
   readonly hasEntities?: (() => Promise<boolean>) | undefined
-  /** The reasons that the node's settings overrule. */
+  /** The reasons that the node's settings override. */
   readonly waived: readonly Reason[]
   readonly clock: Clock
   readonly logger: Logger
 }
 
-/** A person's agreement is no event, so a node that waits reads the notes at this interval. */
+/**
+ * An operator's confirmation that the gateway may be empty creates no event, so a waiting node polls the
+ * datastore's notes at this interval.
+ */
 const pollMs = 500
 
 export class ExpectedConfiguration {
   readonly #deps: ExpectedConfigurationDeps
   #reason: Reason | undefined = 'unread'
-  /** Reads take turns, so that an older result cannot replace a newer one. */
+  /** Reads run one at a time, so that an older result cannot replace a newer one. */
   #reading = Promise.resolve()
   #awaitsFirst: boolean
   #isStopped = false
@@ -68,28 +71,31 @@ export class ExpectedConfiguration {
   }
 
   /** Why the node is not ready; undefined if it has a configuration or expects none. */
-  get lack(): string | undefined {
-    const reason = this.#unmet
+  get notReadyReason(): string | undefined {
+    const reason = this.#unmetReason
     return reason && `the node has no configuration, and ${reasons[reason].cause}`
   }
 
   get problems(): readonly RowProblem[] {
-    const reason = this.#unmet
+    const reason = this.#unmetReason
     if (!reason) return []
     return [
-      { ...datastoreProblem(reason, `not ready: ${this.lack}; ${reasons[reason].remedy}`), critical: true },
+      {
+        ...datastoreProblem(reason, `not ready: ${this.notReadyReason}; ${reasons[reason].remedy}`),
+        critical: true,
+      },
     ]
   }
 
   /**
    * A write would not reach the nodes of another cluster, and a single route would replace all of theirs.
-   * @throws {DatastoreUnusable} beside such nodes
+   * @throws {DatastoreUnusable} if nodes of another cluster use this datastore
    */
   async requireWritable(): Promise<void> {
-    // A person may have agreed since the last read.
-    if (this.#unmet === 'other-cluster') await this.#read()
-    if (this.#unmet !== 'other-cluster') return
-    throw new DatastoreUnusable('other-cluster', `${this.lack}; ${reasons['other-cluster'].remedy}`)
+    // An operator may have accepted the empty gateway since the last read.
+    if (this.#unmetReason === 'other-cluster') await this.#read()
+    if (this.#unmetReason !== 'other-cluster') return
+    throw new DatastoreUnusable('other-cluster', `${this.notReadyReason}; ${reasons['other-cluster'].remedy}`)
   }
 
   /** Resolves after the first read. Never rejects. */
@@ -97,7 +103,7 @@ export class ExpectedConfiguration {
     this.#watch = this.#deps.log.watch({
       apply: () => {
         if (this.#awaitsFirst) void this.#read()
-        else if (this.#unmet) this.#readLater()
+        else if (this.#unmetReason) this.#readLater()
       },
       onGap: () => void this.#read(),
     })
@@ -110,7 +116,7 @@ export class ExpectedConfiguration {
     this.#poll?.cancel()
   }
 
-  get #unmet(): Reason | undefined {
+  get #unmetReason(): Reason | undefined {
     return this.#reason && !this.#deps.isConfigured() ? this.#reason : undefined
   }
 
@@ -126,7 +132,7 @@ export class ExpectedConfiguration {
 
   async #readReason(): Promise<void> {
     const { notes, isConfigured, hasEntities, waived, logger } = this.#deps
-    const former = this.#reason
+    const previous = this.#reason
     let noted = await notes.read()
     if (noted.includes('other-cluster') && isConfigured()) {
       await notes.forgetOtherCluster()
@@ -134,11 +140,11 @@ export class ExpectedConfiguration {
     }
     this.#awaitsFirst &&= !(await hasEntities?.())
     this.#reason = noted.find((name) => !waived.includes(name)) ?? (this.#awaitsFirst ? 'unsent' : undefined)
-    const reason = this.#unmet
-    // The wait for a first configuration is no fault, and an event ends it.
+    const reason = this.#unmetReason
+    // The wait for a first configuration is not an error, and an event ends it.
     if (!reason || reason === 'unsent') return
-    if (reason !== former)
-      logger.error('the node is not ready', { reason: this.lack, hint: reasons[reason].remedy })
+    if (reason !== previous)
+      logger.error('the node is not ready', { reason: this.notReadyReason, hint: reasons[reason].remedy })
     this.#readLater()
   }
 

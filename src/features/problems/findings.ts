@@ -1,4 +1,4 @@
-// The findings about all rows, as problems at a given time.
+// Stores the results of the checks of all rows, and converts them to the problems that exist at a given time.
 
 import { describeExpiry } from '../../base/net/certificate.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
@@ -6,7 +6,7 @@ import type { Finding } from './row-checks.ts'
 
 export type Subject = Pick<RowProblem, 'entity' | 'id' | 'name'>
 
-export interface CertificateEnd extends Subject {
+export interface CertificateExpiry extends Subject {
   readonly field: string | null
   readonly endsAtMs: number
 }
@@ -22,7 +22,7 @@ export class Findings {
     else if (this.#rows.size > 0) this.#rows.delete(key)
   }
 
-  /** Those that close come first. */
+  /** Problems that cause requests to be rejected (`closes`) come first. */
   problems(nowMs: number): RowProblem[] {
     const all = [...this.#rows.values()].flatMap(({ subject, findings }) =>
       problemsOf(subject, findings, nowMs),
@@ -30,11 +30,11 @@ export class Findings {
     return all.sort((a, b) => Number(b.closes) - Number(a.closes))
   }
 
-  /** The next to end comes first. */
-  certificates(): CertificateEnd[] {
+  /** The certificate that expires next comes first. */
+  certificates(): CertificateExpiry[] {
     const all = [...this.#rows.values()].flatMap(({ subject, findings }) =>
-      findings.flatMap((one) =>
-        'validity' in one ? [{ ...subject, field: one.field, endsAtMs: one.validity.toMs }] : [],
+      findings.flatMap((finding) =>
+        'validity' in finding ? [{ ...subject, field: finding.field, endsAtMs: finding.validity.toMs }] : [],
       ),
     )
     return all.sort((a, b) => a.endsAtMs - b.endsAtMs)

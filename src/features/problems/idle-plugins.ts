@@ -1,5 +1,5 @@
-// Finds plugins of Kong 0.8 on a gateway that has routes and no API. They guard nothing, and were probably
-// sent to port 8001 by a command for Kong 3.
+// Finds Kong 0.8 plugins on a gateway that has routes but no API. They protect nothing, and were probably
+// sent to port 8001 by a command that was meant for Kong 3.
 import type { LogView } from '../../admin/server/log-view.ts'
 import type { Store } from '../../datastore/rows/store.ts'
 import { otherApiHint } from '../../kong08/admin/other-api.ts'
@@ -15,7 +15,7 @@ export interface IdlePluginsDeps {
 export class IdlePlugins {
   readonly #deps: IdlePluginsDeps
   #names: readonly string[] = []
-  #isOutdated = false
+  #isStale = false
   #reading = Promise.resolve()
   #watch: { end(): void } | undefined
 
@@ -50,17 +50,17 @@ export class IdlePlugins {
 
   /** A gateway with APIs reads nothing here, however often its plugins change. */
   #onChange(concernsPlugins: boolean): void {
-    this.#isOutdated ||= concernsPlugins
-    if (this.#isOutdated && this.#deps.hasOnlyRoutes()) this.#read()
+    this.#isStale ||= concernsPlugins
+    if (this.#isStale && this.#deps.hasOnlyRoutes()) this.#read()
   }
 
   #read(): void {
-    this.#isOutdated = false
+    this.#isStale = false
     this.#reading = this.#reading.then(async () => {
       try {
         this.#names = await this.#deps.store.distinct(plugin, 'name')
       } catch {
-        this.#isOutdated = true
+        this.#isStale = true
       }
     })
   }

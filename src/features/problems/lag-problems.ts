@@ -1,4 +1,5 @@
-// What `troop status` says about nodes that reach the datastore and stay behind its log.
+// The problems that `troop status` reports for nodes that can reach the datastore but stay behind its event
+// log.
 import { describeError } from '../../base/errors.ts'
 import type { Lag } from '../../cluster/delivery/lag-watch.ts'
 import type { Agent } from '../../node/agent/agent.ts'

@@ -1,13 +1,13 @@
 // Counts the problems that `troop status` reports, for the metric `troop_problems`.
 //
-// That command also tries a Postgres login and asks all other nodes. A scrape must wait for neither, so it
+// That command also tries a Postgres login and queries all other nodes. A scrape must wait for neither, so it
 // starts these checks in the background and counts their last result. A node that nobody scrapes runs none.
 import type { Clock } from '../../base/clock.ts'
 import type { NodeStatus } from '../../node/control/control.ts'
 import { listProblems, type StatusProblem, severities } from '../../node/host/status-problems.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
 
-/** A check costs Postgres a process, and each other node two questions. */
+/** A check costs Postgres a process, and each other node two queries. */
 const checkIntervalMs = 60_000
 
 export interface ProblemGaugeDeps {

@@ -1,7 +1,7 @@
-// Knows the stored rows that this node can't run, and the certificates that end, before a request meets them.
-// It only reports: workers refuse requests by their own checks.
+// Finds the stored rows that this node can't run, and the certificates that are about to expire, before a
+// request runs into them. It only reports: workers reject requests based on their own checks.
 //
-// It checks all rows in the background at the start and after large changes, and each changed row as it is
+// It checks all rows in the background at startup and after large changes, and each changed row as it is
 // applied.
 import type { LogView } from '../../admin/server/log-view.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -15,7 +15,7 @@ import { gatewayTables } from '../../model/stored.ts'
 import { isStreamRoute } from '../../model/stream-plugins.ts'
 import { Vaults } from '../../proxy/routing/plans/vaults.ts'
 import { describeProblem, type RowProblem } from '../../reports/row-problem.ts'
-import { type CertificateEnd, Findings, problemsOf, type Subject } from './findings.ts'
+import { type CertificateExpiry, Findings, problemsOf, type Subject } from './findings.ts'
 import type { Finding, RowCheck } from './row-checks.ts'
 
 export interface ProblemMonitorDeps {
@@ -23,7 +23,8 @@ export interface ProblemMonitorDeps {
   readonly log: Pick<LogView, 'watch'>
   readonly readSuspects: (tables: readonly SuspectTable[]) => Promise<ReadonlyMap<string, readonly Row[]>>
   /**
-   * Returns problems that no check of a row finds: failed jobs of plugins, lost changes, and damaged rows.
+   * Returns problems that no check of a row finds: failed jobs of plugins, lost changes, and rows that cannot
+   * be decrypted.
    */
   readonly otherProblems?: () => readonly RowProblem[]
   readonly vaultSources: () => VaultSources
@@ -34,16 +35,16 @@ export interface ProblemMonitorDeps {
 /** What is checked. A reload of the node replaces it. */
 export interface ProblemSources {
   readonly checks: readonly RowCheck[]
-  /** Findings about the files that settings name, by setting. */
+  /** Findings about the files that settings refer to, by setting. */
   readonly settings: Readonly<Record<string, readonly Finding[]>>
 }
 
 /** A scan works this long, then pauses, so that it takes a fifth of the main thread at most. */
 const sliceMs = 2
 const pauseMs = 8
-/** Time until a scan is repeated that could not read from Postgres. */
+/** Delay before a scan that could not read from Postgres is retried. */
 const retryMs = 10_000
-/** Certificates come close to their end without any change. */
+/** Certificates approach their expiry without any change, so they are checked periodically. */
 const expiryCheckMs = 60 * 60 * 1000
 
 export class ProblemMonitor {
@@ -54,7 +55,7 @@ export class ProblemMonitor {
   #streamRoutes: readonly Row[] = []
   /** Changes that were applied since the running scan began: they are newer than the rows that it reads. */
   #changedMeanwhile: RowChange[] | undefined
-  /** Rises with each scan, so that an older one gives up. */
+  /** Incremented for each scan, so that an older scan aborts. */
   #scans = 0
   #logged = new Set<string>()
   #watch: { end(): void } | undefined
@@ -65,15 +66,15 @@ export class ProblemMonitor {
     this.#deps = deps
   }
 
-  /** Those that close come first. */
+  /** Problems that cause requests to be rejected (`closes`) come first. */
   get problems(): readonly RowProblem[] {
     const { clock, otherProblems } = this.#deps
     const all = [...this.#findings.problems(clock.now()), ...(otherProblems?.() ?? [])]
     return all.sort((a, b) => Number(b.closes) - Number(a.closes))
   }
 
-  /** The next to end comes first. */
-  get certificates(): readonly CertificateEnd[] {
+  /** The certificate that expires next comes first. */
+  get certificates(): readonly CertificateExpiry[] {
     return this.#findings.certificates()
   }
 
@@ -97,7 +98,7 @@ export class ProblemMonitor {
     if (this.#watch) void this.#scan()
   }
 
-  /** Logs those of `otherProblems` that are new. */
+  /** Logs the entries of `otherProblems` that are new. */
   logOthers(): void {
     this.#log(this.#deps.otherProblems?.() ?? [])
   }
@@ -125,7 +126,7 @@ export class ProblemMonitor {
     return problemsOf(subject, found, this.#deps.clock.now())
   }
 
-  /** SQL can have written anything, so a check that fails is a finding, too. */
+  /** Manual SQL can have written anything, so a check that throws is a finding, too. */
   #find(check: RowCheck, row: Row): readonly Finding[] {
     try {
       return check.find(row, this.#vaults, this.#streamRoutes, () => this.scanAgain())
@@ -193,7 +194,7 @@ export class ProblemMonitor {
     })
   }
 
-  /** Forgets problems that are gone, so that they are logged again if they return. */
+  /** Forgets problems that are resolved, so that they are logged again if they return. */
   #logAll(): void {
     const { problems } = this
     this.#log(problems)
@@ -219,8 +220,8 @@ export class ProblemMonitor {
 }
 
 /**
- * With a vault, any reference can have another value. With a stream route, any plugin can have come to close
- * it.
+ * Returns true if a change can affect the findings of other rows. A changed vault can change the value of any
+ * reference. A changed stream route can conflict with any plugin, which then makes it reject connections.
  */
 function concernsOtherRows({ entity, old, new: row }: RowChange): boolean {
   if (entity === gatewayTables.routes.name) return [old, row].some((route) => route && isStreamRoute(route))

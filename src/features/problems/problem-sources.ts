@@ -1,3 +1,6 @@
+// Builds what `ProblemMonitor` checks from the node's setup, and describes problems with the Postgres login
+// and schema.
+
 import { describeError } from '../../base/errors.ts'
 import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
 import { isServerEntry } from '../../plugins/api/plugin-server.ts'
@@ -6,21 +9,21 @@ import type { Config } from '../../settings/config.ts'
 import { type CertificateOwner, settingOf } from '../../settings/key-pairs.ts'
 import { servesTraffic } from '../../settings/roles.ts'
 import type { ProblemSources } from './problem-monitor.ts'
-import { endOf, type Finding, rowChecks, withoutVaults } from './row-checks.ts'
+import { type Finding, rowChecks, validityFindings, withoutVaults } from './row-checks.ts'
 
 export interface NodeSetup {
   readonly config: Config
   readonly plugins: readonly Plugin[]
-  /** By entry of `custom_plugins`, or of a server. */
+  /** The errors of plugins that failed to load, by entry of `custom_plugins` or by plugin server. */
   readonly pluginFailures: ReadonlyMap<string, unknown>
   readonly pairs: Readonly<Record<CertificateOwner, KeyPair | undefined>>
 }
 
 export function problemSources({ config, plugins, pluginFailures, pairs }: NodeSetup): ProblemSources {
-  // The node renews the certificate that it has made itself.
-  const ofPair = (owner: CertificateOwner): Finding[] =>
-    settingOf(`${owner}_cert`, config) === undefined ? [] : endOf(null, pairs[owner]?.certificate)
-  const ofFailure = ([, error]: [string, unknown]): Finding => ({
+  // The node renews the certificate that it has generated itself, so only configured ones are checked.
+  const expiryFindings = (owner: CertificateOwner): Finding[] =>
+    settingOf(`${owner}_cert`, config) === undefined ? [] : validityFindings(null, pairs[owner]?.certificate)
+  const failureFinding = ([, error]: [string, unknown]): Finding => ({
     field: null,
     closes: false,
     reason: describeError(error),
@@ -28,19 +31,19 @@ export function problemSources({ config, plugins, pluginFailures, pairs }: NodeS
   return {
     checks: servesTraffic(config) ? rowChecks(plugins) : withoutVaults(rowChecks(plugins)),
     settings: {
-      ssl_cert_path: ofPair('ssl'),
-      admin_api_ssl_cert_path: ofPair('admin_api_ssl'),
-      custom_plugins: [...pluginFailures].filter(([entry]) => !isServerEntry(entry)).map(ofFailure),
-      plugin_servers: [...pluginFailures].filter(([entry]) => isServerEntry(entry)).map(ofFailure),
+      ssl_cert_path: expiryFindings('ssl'),
+      admin_api_ssl_cert_path: expiryFindings('admin_api_ssl'),
+      custom_plugins: [...pluginFailures].filter(([entry]) => !isServerEntry(entry)).map(failureFinding),
+      plugin_servers: [...pluginFailures].filter(([entry]) => isServerEntry(entry)).map(failureFinding),
     },
   }
 }
 
-/** @param refusal  the error of the last login to Postgres; undefined if it was accepted */
-export function loginProblems(refusal: Error | undefined): RowProblem[] {
-  if (!refusal) return []
+/** @param rejection  the error of the last login to Postgres; undefined if it was accepted */
+export function loginProblems(rejection: Error | undefined): RowProblem[] {
+  if (!rejection) return []
   const reason =
-    `${describeError(refusal)}; the node only has its existing connections, and will have none after a ` +
+    `${describeError(rejection)}; the node only has its existing connections, and will have none after a ` +
     'restart'
   return [{ ...datastoreProblem('login', reason), critical: true }]
 }

@@ -24,8 +24,8 @@ import { ProblemMonitor } from './problem-monitor.ts'
 import { loginProblems, problemSources, schemaProblems } from './problem-sources.ts'
 
 /**
- * The start waits this long for the check of stored rows, so that `troop status` has its result. A large one
- * goes on.
+ * Startup waits this long for the check of stored rows, so that `troop status` has its result. A longer check
+ * continues in the background.
  */
 const firstScanMs = 500
 
@@ -67,7 +67,7 @@ function createProblems(node: FeatureNode) {
     log: agent.events,
     clock,
   })
-  // Before a node has read the datastore, its lack of a configuration or of an active key is no problem.
+  // Before a node has read the datastore, its lack of a configuration or of an active key is not a problem.
   let isStarted = false
   const monitor = new ProblemMonitor({
     catalog: agent.catalog,
@@ -100,7 +100,7 @@ function createProblems(node: FeatureNode) {
     async start() {
       const firstRead = lifecycle.resources.use('expected configuration', expected).start()
       const droppedRead = lifecycle.resources.use('dropped data planes', dropped).start()
-      if (!agent.isUnreachable()) await Promise.all([expected.lack && firstRead, droppedRead])
+      if (!agent.isUnreachable()) await Promise.all([expected.notReadyReason && firstRead, droppedRead])
       for (const { reason } of [...expected.problems, ...dropped.problems])
         options.report(`Warning: ${reason}`)
       if (datastore.database) lifecycle.resources.use('idle plugins', idlePlugins).start()
@@ -131,17 +131,17 @@ function createExpected(node: FeatureNode): ExpectedConfiguration {
   })
 }
 
-const ofCustomPlugins = { entity: 'settings', id: 'custom_plugins', field: null }
-const ofRedis = { entity: 'datastore', id: 'redis', field: null }
+const customPluginsSubject = { entity: 'settings', id: 'custom_plugins', field: null }
+const redisSubject = { entity: 'datastore', id: 'redis', field: null }
 
 function problemsOfNode(node: FeatureNode): RowProblem[] {
   return [
     ...lagProblems(node.agent),
     ...bodyProblems((lack) => node.workers.highest(lack), node.services.clock.now()),
-    ...node.workers.pluginFailures.map(({ plugin: name, isOfStore, ...fault }) => ({
-      ...(isOfStore ? ofRedis : ofCustomPlugins),
+    ...node.workers.pluginFailures.map(({ plugin: name, isOfStore, ...failure }) => ({
+      ...(isOfStore ? redisSubject : customPluginsSubject),
       name,
-      ...fault,
+      ...failure,
     })),
     ...node.lostChanges.problems,
     ...(node.vault?.problems ?? []),

@@ -1,4 +1,5 @@
-// What can be wrong with stored rows, table by table. Each check asks the code that runs the row in a worker.
+// What can be wrong with stored rows, table by table. Each check calls the code that runs the row in a
+// worker.
 
 import type { Json, Row } from '../../base/json.ts'
 import { tlsRejectionReason, type Validity, validityOf } from '../../base/net/certificate.ts'
@@ -29,7 +30,10 @@ import type { Route } from '../../proxy/routing/router/route.ts'
 import { findInvalidAddress } from '../../proxy/routing/router/stream-index.ts'
 import { CompileErrors } from './compile-errors.ts'
 
-/** A fault of one field, or a certificate, which will have one when it ends. */
+/**
+ * An error in one field, or a certificate's validity period, which becomes an error when it expires. `closes`
+ * means that requests which depend on the row are rejected.
+ */
 export type Finding = { readonly field: string | null } & (
   | { readonly closes: boolean; readonly critical?: boolean; readonly reason: string }
   | { readonly validity: Validity }
@@ -37,18 +41,18 @@ export type Finding = { readonly field: string | null } & (
 
 export interface RowCheck {
   readonly table: Table
-  /** As reports call the table. */
+  /** The table's name in reports. */
   readonly entity: string
   /** The rows to read from Postgres, besides those that the node has in memory. */
   readonly suspects?: Suspects
   /**
-   * @param streamRoutes  all routes that take connections
+   * @param streamRoutes  all routes that accept TCP or TLS connections
    * @param onLateFinding  called if a slow check finds something that the next call will return
    */
   find(row: Row, vaults: Vaults, streamRoutes: readonly Row[], onLateFinding?: () => void): readonly Finding[]
 }
 
-/** @param plugins  those for APIs, custom ones included */
+/** @param plugins  the plugins for Kong 0.8 APIs, including custom ones */
 export function rowChecks(plugins: readonly Plugin[]): readonly RowCheck[] {
   return [
     { table: gatewayTables.routes, entity: 'routes', find: checkRoute },
@@ -60,7 +64,7 @@ export function rowChecks(plugins: readonly Plugin[]): readonly RowCheck[] {
     {
       table: gatewayTables.ca_certificates,
       entity: 'ca_certificates',
-      find: ({ cert }) => endOf('cert', cert),
+      find: ({ cert }) => validityFindings('cert', cert),
     },
   ]
 }
@@ -79,11 +83,11 @@ export function withoutVaults(checks: readonly RowCheck[]): RowCheck[] {
 }
 
 function checkRoute(route: Row): Finding[] {
-  const fault = findPatternError(route) ?? findInvalidAddress(route as Route)
-  return fault ? [{ field: fault.field, closes: true, reason: fault.reason }] : []
+  const error = findPatternError(route) ?? findInvalidAddress(route as Route)
+  return error ? [{ field: error.field, closes: true, reason: error.reason }] : []
 }
 
-/** @param withCertificates  names of plugins whose field `cert` has one */
+/** @param withCertificates  names of plugins whose field `cert` holds a certificate */
 function pluginCheck(
   table: Table,
   entity: string,
@@ -104,12 +108,13 @@ function pluginCheck(
       otherNameThan: unchecked.map(({ name }) => name),
     },
     find(row, vaults, streamRoutes, onLateFinding) {
-      // keyring-problems.ts reports a configuration that is sealed.
+      // keyring-problems.ts reports a configuration that is still encrypted.
       if (row.enabled === false || isSealed(row.config)) return []
       const plugin = byName.get(row.name as string)
       if (!plugin || isForNamesake(plugin, row.config as Row))
         return [{ field: null, closes: true, reason: notInstalled }]
-      if (withCertificates.includes(plugin.name)) return endOf('config.cert', (row.config as Row).cert)
+      if (withCertificates.includes(plugin.name))
+        return validityFindings('config.cert', (row.config as Row).cert)
       if (table === apiPlugin) return checkConfig(plugin, row, undefined)
       const reason = onLateFinding && compileErrors.find(plugin, row.config as Row, onLateFinding)
       const closes = () => isSecurityRole(declaredRole(plugin[traitsKey], row.config as Row))
@@ -120,28 +125,28 @@ function pluginCheck(
 }
 
 function checkStreams({ streams }: Plugin, row: Row, streamRoutes: readonly Row[]): Finding[] {
-  const fault = findStreamConflict(row, streams, streamRoutes)
-  return fault ? [{ field: 'protocols', ...fault }] : []
+  const error = findStreamConflict(row, streams, streamRoutes)
+  return error ? [{ field: 'protocols', ...error }] : []
 }
 
 function checkConfig(plugin: Plugin, row: Row, vaults: Vaults | undefined): Finding[] {
   const complete = completeConfig(plugin, row.config as Row)
-  const fault = findConfigProblem(plugin, complete, fillConfig(plugin, complete, row, vaults))
+  const error = findConfigProblem(plugin, complete, fillConfig(plugin, complete, row, vaults))
   const [lacking] = vaults?.findLacking(complete, plugin.schema?.fields.config?.fields) ?? []
-  if (!vaults || !lacking || vaults.findSealed(complete)) return fault ? [{ field: 'config', ...fault }] : []
-  if (!fault) return [{ field: 'config', closes: false, reason: describeLack(lacking, vaults) }]
+  if (!vaults || !lacking || vaults.findSealed(complete)) return error ? [{ field: 'config', ...error }] : []
+  if (!error) return [{ field: 'config', closes: false, reason: describeMissingValue(lacking, vaults) }]
   const { cause } = vaults.read(lacking)
-  return [{ field: 'config', ...fault, ...(cause && { reason: `${fault.reason}; ${cause}` }) }]
+  return [{ field: 'config', ...error, ...(cause && { reason: `${error.reason}; ${cause}` }) }]
 }
 
-function describeLack(reference: string, vaults: Vaults): string {
+function describeMissingValue(reference: string, vaults: Vaults): string {
   const { cause } = vaults.read(reference)
   return `${reference} has no valid value on this node${cause ? `: ${cause}` : ''}`
 }
 
-const guessable = 'it is an unfilled placeholder, so anyone who guesses it gets access'
+const placeholderReason = 'it is an unfilled placeholder, so anyone who guesses it gets access'
 
-/** Returns none for a table without secrets. */
+/** Returns no checks for a table without secrets. */
 function credentialChecks(table: Table): RowCheck[] {
   const name = table.name.replace(/^gateway_/, '')
   const columns = secretColumns[name]
@@ -150,7 +155,7 @@ function credentialChecks(table: Table): RowCheck[] {
     const secret = findUnusableCredential(table.name, row, (reference) => vaults.read(reference))
     if (secret) return [{ field: secret.field, closes: true, reason: `it ${secret.reason}` }]
     const unfilled = columns.filter((column) => needsSecret(row) && isPlaceholder(String(row[column])))
-    return unfilled.map((field) => ({ field, closes: false, reason: guessable }))
+    return unfilled.map((field) => ({ field, closes: false, reason: placeholderReason }))
   }
   const entity = name === table.name ? `api_${name}` : name
   return [{ table, entity, suspects: { columns, texts: [referenceStart, ...placeholderStarts] }, find }]
@@ -164,31 +169,38 @@ function checkCertificate(row: Row, vaults: Vaults): Finding[] {
       field,
       closes: false,
       critical: true,
-      reason: describeLack(String(row[field]), vaults),
+      reason: describeMissingValue(String(row[field]), vaults),
     })),
     ...pairFields.flatMap((fields) =>
       fields.some((field) => missing.includes(field)) ? [] : checkPair(row, fields, vaults),
     ),
-    ...endOf('cert', filled.cert),
-    ...endOf('cert_alt', filled.cert_alt),
+    ...validityFindings('cert', filled.cert),
+    ...validityFindings('cert_alt', filled.cert_alt),
   ]
 }
 
 function checkPair(row: Row, fields: (typeof pairFields)[number], vaults: Vaults): Finding[] {
   const pair = vaults.readPair(row, fields)
   if (!pair) return []
-  const kept = vaults.files?.previousPairs?.has(pairKey(pair)) ? '; the previous pair stays in use' : ''
+  const previousPairNote = vaults.files?.previousPairs?.has(pairKey(pair))
+    ? '; the previous pair stays in use'
+    : ''
   if (!isKeyPair(pair))
     return [
-      { field: fields[1], closes: false, critical: true, reason: `it does not match the certificate${kept}` },
+      {
+        field: fields[1],
+        closes: false,
+        critical: true,
+        reason: `it does not match the certificate${previousPairNote}`,
+      },
     ]
-  return kept
+  return previousPairNote
     ? [
         {
           field: fields[0],
           closes: false,
           critical: true,
-          reason: `TLS rejects it (${tlsRejectionReason(pair[0])})${kept}`,
+          reason: `TLS rejects it (${tlsRejectionReason(pair[0])})${previousPairNote}`,
         },
       ]
     : []
@@ -201,7 +213,7 @@ function checkVault({ name, config }: Row, { files }: Vaults): Finding[] {
   return [{ field: 'config.prefix', closes: false, reason: `it is not inside ${files.folder}` }]
 }
 
-export function endOf(field: string | null, pem: Json | undefined): Finding[] {
+export function validityFindings(field: string | null, pem: Json | undefined): Finding[] {
   const validity = typeof pem === 'string' ? validityOf(pem) : undefined
   return validity ? [{ field, validity }] : []
 }

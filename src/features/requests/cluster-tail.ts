@@ -1,18 +1,19 @@
-// One viewer's `troop tail`, on the node that it has asked. Each round calls every node on its own, so a slow
-// node delays no other.
+// One viewer's `troop tail`, on the node that the viewer is connected to. Each round calls every node
+// separately, so a slow node delays no other.
 //
-// Invariant: each request that fits the filter is sent, or counted in a `gap`, or its node is named.
+// Invariant: each request that matches the filter is either sent, or counted in a `gap` event, or its node is
+// reported in a `node` event.
 
 import type { Cluster } from '../../cluster/cluster.ts'
 import { isUnknownMethod } from '../../cluster/query-definition.ts'
 import { loggedRequestOf, type NodeState } from '../../reports/request-record.ts'
-import { roundRecordsMax, type TailBatch, tailAnswer, tailMethod } from './node-watches.ts'
+import { roundRecordsMax, type TailBatch, tailMethod, tailReply } from './node-watches.ts'
 import type { RequestTail, TailOptions } from './request-stream.ts'
 
 interface WatchedNode {
   /** The node has no state until its first call has ended. */
   state: NodeState | undefined
-  isAsked: boolean
+  isCallPending: boolean
   last: Pick<TailBatch, 'batch' | 'matched'> | undefined
 }
 
@@ -22,9 +23,9 @@ export class ClusterTail implements RequestTail {
   readonly #options: TailOptions
   readonly #nodes = new Map<string, WatchedNode>()
   #isReady = false
-  /** The records that this round may still send. */
-  #room = 0
-  #leftOut = 0
+  /** The number of records that this round may still send. */
+  #recordsLeft = 0
+  #omitted = 0
 
   /** @param id  unique in the cluster */
   constructor(cluster: Pick<Cluster, 'nodeNames' | 'call'>, id: string, options: TailOptions) {
@@ -35,65 +36,66 @@ export class ClusterTail implements RequestTail {
 
   poll(): void {
     const { filter, onEvent } = this.#options
-    if (this.#leftOut > 0) onEvent(['gap', { left_out: this.#leftOut }])
-    this.#leftOut = 0
-    this.#room = roundRecordsMax
-    this.#followRoster()
+    if (this.#omitted > 0) onEvent(['gap', { left_out: this.#omitted }])
+    this.#omitted = 0
+    this.#recordsLeft = roundRecordsMax
+    this.#syncNodeList()
     const recordsMax = Math.max(1, Math.floor(roundRecordsMax / Math.max(1, this.#nodes.size)))
-    // A carrier relays calls with the same object in one message.
-    const question = { id: this.#id, filter, recordsMax }
-    for (const [name, node] of this.#nodes) if (!node.isAsked) void this.#ask(name, node, question)
+    // A control plane relays calls with the same object in one message.
+    const params = { id: this.#id, filter, recordsMax }
+    for (const [name, node] of this.#nodes) if (!node.isCallPending) void this.#pollNode(name, node, params)
   }
 
-  #followRoster(): void {
+  #syncNodeList(): void {
     const { node: only, onEvent } = this.#options
     const names = new Set(this.#cluster.nodeNames().filter((name) => only === undefined || name === only))
     for (const name of names)
-      if (!this.#nodes.has(name)) this.#nodes.set(name, { state: undefined, isAsked: false, last: undefined })
-    for (const [name, { isAsked }] of this.#nodes) {
-      if (names.has(name) || isAsked) continue
+      if (!this.#nodes.has(name))
+        this.#nodes.set(name, { state: undefined, isCallPending: false, last: undefined })
+    for (const [name, { isCallPending }] of this.#nodes) {
+      if (names.has(name) || isCallPending) continue
       this.#nodes.delete(name)
       onEvent(['node', { node: name, state: 'left' }])
     }
   }
 
   /** A failed call becomes the state of its node, so the promise never rejects. */
-  async #ask(name: string, node: WatchedNode, question: object): Promise<void> {
-    node.isAsked = true
-    const answer = await this.#cluster.call(name, tailMethod, question).then(
-      (value) => tailAnswer.safeParse(value).data ?? 'silent',
+  async #pollNode(name: string, node: WatchedNode, params: object): Promise<void> {
+    node.isCallPending = true
+    const reply = await this.#cluster.call(name, tailMethod, params).then(
+      (value) => tailReply.safeParse(value).data ?? 'silent',
       (error) => (isUnknownMethod(error) ? 'old' : 'silent'),
     )
-    node.isAsked = false
-    if (typeof answer === 'object') this.#takeBatch(name, node, answer)
-    else this.#setState(name, node, answer)
-    if (!this.#isReady) this.#tellIfReady()
+    node.isCallPending = false
+    if (typeof reply === 'object') this.#takeBatch(name, node, reply)
+    else this.#setState(name, node, reply)
+    if (!this.#isReady) this.#emitReadyIfDue()
   }
 
   #takeBatch(name: string, node: WatchedNode, { batch, matched, records }: TailBatch): void {
     const { onEvent } = this.#options
     const { last } = node
     const continues = last !== undefined && batch > last.batch && matched >= last.matched
-    // While a node did not answer, its watch may have expired, restarted and reached a higher batch number.
+    // While a node did not respond, its watch may have expired, restarted and reached a higher batch number.
     if (last && (!continues || node.state !== 'watched'))
       onEvent(['node', { node: name, state: 'interrupted' }])
     else this.#setState(name, node, 'watched')
     node.state = 'watched'
     node.last = { batch, matched }
-    const sent = records.slice(0, this.#room)
-    this.#room -= sent.length
-    this.#leftOut += Math.max(0, matched - (continues ? last.matched : 0) - sent.length)
+    const sent = records.slice(0, this.#recordsLeft)
+    this.#recordsLeft -= sent.length
+    this.#omitted += Math.max(0, matched - (continues ? last.matched : 0) - sent.length)
     for (const record of sent) onEvent(['request', loggedRequestOf(record, name)])
   }
 
   #setState(name: string, node: WatchedNode, state: NodeState): void {
-    // `ready` stands for the nodes that are watched from the start.
+    // The `ready` event covers the nodes that are watched from the start.
     const isExpected = state === 'watched' && node.state === undefined && !this.#isReady
     if (state !== node.state && !isExpected) this.#options.onEvent(['node', { node: name, state }])
     node.state = state
   }
 
-  #tellIfReady(): void {
+  #emitReadyIfDue(): void {
     const states = [...this.#nodes.values()].map(({ state }) => state)
     if (states.includes(undefined)) return
     this.#isReady = true

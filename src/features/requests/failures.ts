@@ -1,4 +1,5 @@
-// `troop failures`: each node keeps its last failed and refused requests, and one node asks all for them.
+// `troop failures`: each node keeps its last failed and rejected requests, and one node queries all nodes for
+// them.
 
 import { z } from 'zod'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -16,13 +17,13 @@ import { fitMessage } from './record-messages.ts'
 import type { RequestSelection } from './request-stream.ts'
 
 const params = z.object({
-  /** Nodes of 0.2.0 do not ask for these, and would show them as responses of the gateway. */
+  /** Nodes of 0.2.0 do not request service errors, and would show them as the gateway's own responses. */
   withServiceErrors: z.boolean().default(false),
   filter: requestFilter.default({}),
 })
-const question = new QueryDefinition('refusals', params, z.array(requestRecord))
+const failuresQuery = new QueryDefinition('refusals', params, z.array(requestRecord))
 
-/** A worker that dies loses the records of this long a time, at most. */
+/** A worker that dies loses at most the records of this period. */
 const collectEveryMs = 60_000
 
 /** Returns the newest first. */
@@ -32,20 +33,24 @@ export async function findFailures(
   withServiceErrors: boolean,
 ): Promise<RejectionList> {
   const only = ({ name }: { readonly name: string }) => name === (selected ?? name)
-  const answers = await question.queryAll(cluster, { withServiceErrors, filter }, { isReport: true, only })
+  const replies = await failuresQuery.queryAll(
+    cluster,
+    { withServiceErrors, filter },
+    { isReport: true, only },
+  )
   // Nodes before 0.5.0 do not filter.
-  const data = [...answers].flatMap(([node, records = []]) =>
+  const data = [...replies].flatMap(([node, records = []]) =>
     records.filter((record) => matchesFilter(filter, record)).map((record) => ({ ...record, node })),
   )
   return {
     data: data.reverse().sort((one, other) => other.at - one.at),
-    unanswered: deliveryOf(answers).lagging,
+    unanswered: deliveryOf(replies).lagging,
   }
 }
 
 export class NodeFailures {
-  /** A node that still starts counts as not answering. */
-  readonly answers = question.handleWith(async ({ filter, withServiceErrors }) => {
+  /** A node that is still starting counts as not responding. */
+  readonly answers = failuresQuery.handleWith(async ({ filter, withServiceErrors }) => {
     if (!this.#timer) return null
     await this.#collect()
     return this.#find(filter, withServiceErrors)
@@ -77,12 +82,12 @@ export class NodeFailures {
     })
   }
 
-  /** Returns the records that fit the filter, oldest first. */
+  /** Returns the records that match the filter, oldest first. */
   #find(filter: RequestFilter, withServiceErrors: boolean): RequestRecord[] {
     const found = this.#records.filter(
       (record) => (withServiceErrors || record.reason !== serviceError) && matchesFilter(filter, record),
     )
-    // If the message is too small, the failures and then the newest requests get its room.
+    // If not all records fit into the message, failures have priority, and then the newest requests.
     const isFailure = ({ status }: RequestRecord) => Number(status >= 500)
     const urgentFirst = keepRecent(found, { failures: listedMax, refusals: listedMax })
       .reverse()

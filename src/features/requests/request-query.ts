@@ -1,5 +1,5 @@
 // The filters of `/cluster/refusals` and `/cluster/requests`. An unknown name is an error, since an empty
-// answer would say that nothing has happened.
+// response would suggest that nothing has happened.
 import { isIP } from 'node:net'
 import type { RouterContext } from '@koa/router'
 import { SubjectUnknown } from '../../admin/history/errors.ts'

@@ -1,5 +1,5 @@
-// Streams the cluster's requests to one viewer. No round begins while the viewer has not taken the last one,
-// so a slow viewer holds little memory, and its watches expire.
+// Streams the cluster's requests to one viewer. No round begins while the viewer has not yet read the
+// previous one, so a slow viewer holds little memory, and its watches expire.
 
 import {
   EventResponse,
@@ -22,7 +22,7 @@ export interface TailOptions extends RequestSelection {
 }
 
 export interface RequestTail {
-  /** Begins a round: asks the nodes for their requests, and waits for none. */
+  /** Begins a round: queries the nodes for their requests, without waiting for the replies. */
   poll(): void
 }
 
@@ -47,7 +47,7 @@ export class RequestStream {
     const response = this.#response
     const sendHeartbeat = () => response.write([['', 'heartbeat']])
     if (!response.start(sendHeartbeat)) return
-    // The head leaves with the first bytes.
+    // The response headers are only sent with the first bytes of the body.
     sendHeartbeat()
     this.#run().catch((error) => response.fail(error))
   }

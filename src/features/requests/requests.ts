@@ -16,9 +16,9 @@ export const requests = defineFeature(({ agent: { cluster }, workers, lifecycle,
   const nodeNames = () => cluster.nodeNames()
   const openTail = (options: TailOptions) => new ClusterTail(cluster, services.random.hex(16), options)
   const failureRoutes = (admin: Pick<RouteContext, 'store' | 'copy'>) =>
-    reserved([refusalsRoute({ ...admin, nodeNames }, (...asked) => findFailures(cluster, ...asked))])
+    reserved([refusalsRoute({ ...admin, nodeNames }, (...args) => findFailures(cluster, ...args))])
   return {
-    answers: { ...failures.answers, [tailMethod]: (params) => watches.answer(params) },
+    answers: { ...failures.answers, [tailMethod]: (params) => watches.handleCall(params) },
     routes: (admin) => [...failureRoutes(admin), requestsRoute({ ...admin, nodeNames, openTail })],
     kong08Routes: failureRoutes,
     start: () => lifecycle.resources.use('failures', failures).start(),

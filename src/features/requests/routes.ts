@@ -67,7 +67,7 @@ export function refusalsRoute(
       ...filterParameters,
     ],
     schema: rejectionList,
-    refusals: { 404: 'A name is unknown' },
+    errorResponses: { 404: 'A name is unknown' },
     async read(given, ctx) {
       const withServiceErrors = parseFlag('service_errors', given.service_errors)
       return find(await readSelection(ctx, given, sources), withServiceErrors)

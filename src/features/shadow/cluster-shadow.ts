@@ -1,12 +1,13 @@
-// Leads one shadow run, on the node that was asked. Each node is followed on its own, so a slow node delays
-// only the report.
+// Coordinates one shadow run, in which all nodes compare how live requests are handled now with how a planned
+// change would handle them. It runs on the node that received the Admin API request. Each node is polled
+// separately, so a slow node delays only the report.
 import type { Clock } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { aliveByAge } from '../../cluster/membership/member.ts'
 import { isUnknownMethod } from '../../cluster/query-definition.ts'
 import type { ShadowFindings, ShadowReport } from '../../reports/shadow-report.ts'
-import { type ShadowAnswer, type ShadowCall, shadowAnswer, shadowMethod } from './node-shadow.ts'
+import { type ShadowCall, type ShadowReply, shadowMethod, shadowReply } from './node-shadow.ts'
 import { type ShadowedNode, type SummaryOptions, summaryOf } from './shadow-summary.ts'
 
 export interface ClusterShadowOptions extends SummaryOptions {
@@ -17,20 +18,22 @@ export interface ClusterShadowOptions extends SummaryOptions {
   readonly position: Position
   /** Each node compares requests for at least this long, once its tables are ready. */
   readonly durationMs: number
-  /** Aborts when the caller has left. */
+  /** Aborts when the caller has disconnected. */
   readonly signal: AbortSignal
 }
 
 const roundMs = 500
-/** A planned pattern can block a worker, so the first node runs alone for this long. */
+/** A slow regular expression in the plan can block a worker, so the first node runs alone for this long. */
 const leadMs = 1000
-/** A node may take this long to catch up and to copy 100,000 routes beside its traffic. */
+/** A node may take this long to catch up and to copy 100,000 routes while it serves traffic. */
 const preparingMsMax = 120_000
-/** A node or a worker is given up after so many calls in a row without its answer. */
+/** A node or a worker is abandoned after this many consecutive calls without a reply. */
 const missesMax = 4
-/** A part must cross a slow link within the time limit of one call. */
+/** The plan is sent in parts. Each part must cross a slow link within the time limit of one call. */
 const partCharacters = 100_000
-/** Each urgent route can make a worker hold requests. */
+/**
+ * The most routes whose requests are compared with priority. Each of them can make a worker buffer requests.
+ */
 const urgentRoutesMax = 256
 
 export class ClusterShadow {
@@ -45,16 +48,16 @@ export class ClusterShadow {
 
   async run(): Promise<ShadowReport> {
     const { cluster } = this.#options
-    // All callers begin at the oldest node, so that two runs at once meet there.
+    // All callers begin at the oldest node, so that two concurrent runs conflict there.
     const alive = aliveByAge(cluster.members()).map(({ name }) => name)
     const names = new Set([...alive, ...cluster.nodeNames()])
     const nodes = [...names].map((name): ShadowedNode => ({ name, state: 'unasked' }))
-    const unasked = [...nodes]
+    const notStarted = [...nodes]
     const following: Promise<void>[] = []
-    const askOthers = () => following.push(...unasked.splice(0).map((node) => this.#follow(node)))
-    for (let first = unasked.shift(); first && !this.#hasEnded; first = unasked.shift()) {
-      await this.#follow(first, askOthers)
-      // A first node that fails after it has begun may have failed by the plan.
+    const startOthers = () => following.push(...notStarted.splice(0).map((node) => this.#runOnNode(node)))
+    for (let first = notStarted.shift(); first && !this.#hasEnded; first = notStarted.shift()) {
+      await this.#runOnNode(first, startOthers)
+      // A first node that fails after it has begun may have failed because of the plan.
       if (first.state === 'busy' || first.findings) break
     }
     await Promise.all(following)
@@ -65,12 +68,12 @@ export class ClusterShadow {
     return this.#isSlow || this.#options.signal.aborted
   }
 
-  /** @param onProven  given for the first node, and called once that has run for `leadMs` without harm */
-  async #follow(node: ShadowedNode, onProven?: () => void): Promise<void> {
+  /** @param onProven  set for the first node, and called once that node has run for `leadMs` without harm */
+  async #runOnNode(node: ShadowedNode, onProven?: () => void): Promise<void> {
     const { plan, cluster, id } = this.#options
     let offset = 0
     do {
-      await this.#ask(node, {
+      await this.#callNode(node, {
         step: 'load',
         offset,
         part: plan.patches.slice(offset, offset + partCharacters),
@@ -88,7 +91,7 @@ export class ClusterShadow {
     const readyByMs = clock.monotonic() + preparingMsMax
     let runningSinceMs: number | undefined
     while (!this.#hasEnded) {
-      await this.#ask(node, { step: 'poll', position, urgentRoutes: node.findings ? [] : urgentRoutes })
+      await this.#callNode(node, { step: 'poll', position, urgentRoutes: node.findings ? [] : urgentRoutes })
       const now = clock.monotonic()
       if (node.state === 'running' && !this.#hasEnded) {
         runningSinceMs ??= now
@@ -102,21 +105,21 @@ export class ClusterShadow {
   }
 
   /** Sets the state of the node, and never rejects. */
-  async #ask(node: ShadowedNode, call: ShadowCall): Promise<void> {
+  async #callNode(node: ShadowedNode, call: ShadowCall): Promise<void> {
     const { cluster, id, clock, signal } = this.#options
     for (let misses = 1; ; misses++) {
       const { state, findings }: Omit<ShadowedNode, 'name'> = await cluster
         .call(node.name, shadowMethod, { id, call })
-        .then((value): ShadowAnswer => shadowAnswer.parse(value))
+        .then((value): ShadowReply => shadowReply.parse(value))
         .catch((error) => ({ state: isUnknownMethod(error) ? 'old' : 'silent' }) as const)
       node.state = state
-      if (findings) this.#keep(node, findings)
+      if (findings) this.#recordFindings(node, findings)
       if ((state !== 'silent' && state !== 'stalled') || misses === missesMax || this.#hasEnded) return
       await clock.sleep(roundMs, signal)
     }
   }
 
-  #keep(node: ShadowedNode, findings: ShadowFindings): void {
+  #recordFindings(node: ShadowedNode, findings: ShadowFindings): void {
     node.findings = findings
     for (const id of findings.routes) this.#comparedRoutes.add(id)
     this.#isSlow ||= findings.groups.some(({ kind }) => kind === 'slow')

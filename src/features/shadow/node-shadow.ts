@@ -1,5 +1,6 @@
-// A node's part of a shadow run: it gives the plan to its workers, and sums their findings. A run ends soon
-// after its last call, so a caller that dies needs no clean-up.
+// A node's part of a shadow run, which compares live requests with a planned change. It passes the plan to
+// its workers, and sums their findings. A run ends soon after its last call, so a caller that dies needs no
+// clean-up.
 import { z } from 'zod'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -9,7 +10,7 @@ import { shadowFindings } from '../../reports/shadow-report.ts'
 
 export const shadowMethod = 'shadow'
 
-/** Each worker holds the patches. This is room for about 25,000 changed routes. */
+/** Each worker holds the patches. This is enough for about 25,000 changed routes. */
 export const patchCharactersMax = 16 << 20
 
 /** Wire formats: fields may only be added. Each call can be repeated. */
@@ -18,18 +19,18 @@ const shadowCall = z.discriminatedUnion('step', [
   z.object({ step: z.literal('poll'), position: z.int(), urgentRoutes: z.array(z.string()) }),
   z.object({ step: z.literal('end') }),
 ])
-const shadowQuestion = z.object({ id: z.string().max(64), call: shadowCall })
+const shadowParams = z.object({ id: z.string().max(64), call: shadowCall })
 export type ShadowCall = z.infer<typeof shadowCall>
 
-export const shadowAnswer = z.object({
-  /** A node is `stalled` while one of its workers does not answer. */
+export const shadowReply = z.object({
+  /** A node is `stalled` while one of its workers does not respond. */
   state: z.enum(['preparing', 'running', 'stalled', 'interrupted', 'busy', 'no-proxy']),
-  /** The findings since the start, so that a lost answer loses no difference. */
+  /** The findings since the start, so that a lost reply loses no difference. */
   findings: shadowFindings.exactOptional(),
 })
-export type ShadowAnswer = z.infer<typeof shadowAnswer>
+export type ShadowReply = z.infer<typeof shadowReply>
 
-/** The caller asks twice a second. */
+/** The caller polls twice a second. */
 const expiryMs = 10_000
 
 interface NodeShadowDeps {
@@ -54,8 +55,8 @@ export class NodeShadow {
     this.#deps = deps
   }
 
-  async answer(params: unknown): Promise<ShadowAnswer> {
-    const { id, call } = shadowQuestion.parse(params)
+  async handleCall(params: unknown): Promise<ShadowReply> {
+    const { id, call } = shadowParams.parse(params)
     const isFirst = call.step === 'load' && call.offset === 0
     if (isFirst) this.#run ??= { id, tally: new ShadowTally(), patches: '' }
     const run = this.#run
@@ -68,7 +69,7 @@ export class NodeShadow {
     return { state: 'preparing' }
   }
 
-  async #poll(run: Run, { position, urgentRoutes }: ShadowCall & { step: 'poll' }): Promise<ShadowAnswer> {
+  async #poll(run: Run, { position, urgentRoutes }: ShadowCall & { step: 'poll' }): Promise<ShadowReply> {
     const { workers } = this.#deps
     if (run.patches !== undefined) {
       // The patches would not fit the tables of a node that lags behind the plan.
@@ -84,15 +85,15 @@ export class NodeShadow {
     return { state: stateOf(states, workers.state.wanted), findings: run.tally.report() }
   }
 
-  #end(): ShadowAnswer {
+  #end(): ShadowReply {
     this.#run = undefined
     this.#deps.workers.notifyAll('setShadow', undefined)
     return { state: 'interrupted' }
   }
 }
 
-function stateOf(ofWorkers: readonly string[], workers: number): ShadowAnswer['state'] {
-  if (ofWorkers.includes('failed')) return 'interrupted'
-  if (ofWorkers.length < workers) return 'stalled'
-  return ofWorkers.includes('preparing') ? 'preparing' : 'running'
+function stateOf(workerStates: readonly string[], workers: number): ShadowReply['state'] {
+  if (workerStates.includes('failed')) return 'interrupted'
+  if (workerStates.length < workers) return 'stalled'
+  return workerStates.includes('preparing') ? 'preparing' : 'running'
 }

@@ -1,18 +1,19 @@
-// Turns the findings of all nodes into the report of a shadow run.
+// Builds the report of a shadow run (a comparison of live requests with a planned change) from the findings
+// of all nodes.
 import type { ShadowPlan } from '../../admin/declarative/planning/shadow-plan.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { ShadowTally } from '../../proxy/forecast/shadow-tally.ts'
 import type { MissingNode, ShadowFindings, ShadowOptions, ShadowReport } from '../../reports/shadow-report.ts'
-import type { ShadowAnswer } from './node-shadow.ts'
-import { findUnjudged, reasonsToStop, verdictOf } from './shadow-verdict.ts'
+import type { ShadowReply } from './node-shadow.ts'
+import { findUntestedChanges, outcomeOf, reasonsToStop } from './shadow-outcome.ts'
 import { changedValidators, validatorGaps } from './validator-gaps.ts'
 
 export interface ShadowedNode {
   readonly name: string
-  state: ShadowAnswer['state'] | MissingNode['state']
+  state: ShadowReply['state'] | MissingNode['state']
   /** The node has no findings until its workers have the plan. */
   findings?: ShadowFindings
-  /** The time that the findings cover at least. The first node runs longer than the others. */
+  /** The minimum time that the findings cover. The first node runs longer than the others. */
   observedMs?: number
 }
 
@@ -34,7 +35,7 @@ export function summaryOf(
   const groups = groupsOf(findings, choices)
   const unanswered = nodes.flatMap(asMissing)
   const answered = nodes.filter(({ state }) => state === 'running').length
-  // The plan itself may have blocked or ended a node whose workers had it.
+  // The plan itself may have blocked or crashed a node whose workers had it.
   const isCutShort = nodes.some(({ state, findings }) => findings && state !== 'running')
   const isConclusive =
     answered > 0 && compared > 0 && !isCutShort && unanswered.every(({ state }) => state !== 'interrupted')
@@ -45,13 +46,13 @@ export function summaryOf(
   const needsNewNodes = choices.strict || plan.changesTargets || plan.risks.length > 0
   const risks = [...plan.risks, ...plan.keptLimits]
   const unjudged = [
-    ...findUnjudged(risks, findings, plugins, (limitId) => rateAt(limitId, nodes)),
+    ...findUntestedChanges(risks, findings, plugins, (limitId) => rateAt(limitId, nodes)),
     ...validatorGaps(changedValidators(plan, plugins), findings),
     ...(needsNewNodes ? olderGaps : []),
     ...uncheckedThresholds(plan, nodes),
   ]
   return {
-    ...verdictOf([
+    ...outcomeOf([
       ...groups.flatMap((group) => reasonsToStop(group, choices)),
       plan.guardChanges.length > 0 && !choices.allow_guard_changes && 'guard-changes',
       unjudged.length > 0 && !choices.allow_unjudged && 'unjudged',
@@ -82,9 +83,9 @@ export function summaryOf(
 function rateAt(limitId: string, nodes: readonly ShadowedNode[]): number {
   let [requests, perSecond] = [0, 0]
   for (const { findings, observedMs } of nodes) {
-    const own = findings?.limited?.[limitId] ?? 0
-    requests += own
-    if (observedMs) perSecond += (own * 1000) / observedMs
+    const nodeRequests = findings?.limited?.[limitId] ?? 0
+    requests += nodeRequests
+    if (observedMs) perSecond += (nodeRequests * 1000) / observedMs
   }
   return requests > 1 ? (perSecond * (requests - 1)) / requests : 0
 }

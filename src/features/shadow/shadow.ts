@@ -24,11 +24,15 @@ import { changedValidators } from './validator-gaps.ts'
 const validatingMsMin = bodyWaitMs + 1000
 
 export const shadow = defineFeature(({ agent, workers, setup, services: { clock, random } }) => {
-  const own = new NodeShadow({ workers, clock, position: () => agent.position })
+  const nodeShadow = new NodeShadow({ workers, clock, position: () => agent.position })
   const sendShadowed: SendShadowed = (ctx, streams, result, durationMs, request) => {
     const { report } = result
     const plan = result.shadow as ShadowPlan
-    const judged = { plan, choices: shadowOptions.parse(request), plugins: routePlugins(setup.plugins) }
+    const summaryOptions = {
+      plan,
+      choices: shadowOptions.parse(request),
+      plugins: routePlugins(setup.plugins),
+    }
     const withShadow = (shadow: ShadowReport) => ({
       ...result,
       report: { ...report, shadow: withoutVariables(shadow, request) },
@@ -36,19 +40,19 @@ export const shadow = defineFeature(({ agent, workers, setup, services: { clock,
     if (report.create + report.update + report.delete === 0)
       return sendResult(
         ctx,
-        withShadow({ ...summaryOf(judged, [], new Set()), outcome: 'unchanged', reasons: [] }),
+        withShadow({ ...summaryOf(summaryOptions, [], new Set()), outcome: 'unchanged', reasons: [] }),
       )
     if (plan.patches.length > patchCharactersMax)
       throw new AdminError(
         413,
         `A shadow run accepts at most ${patchCharactersMax >> 20} MB of changed entities`,
       )
-    const checksBodies = changedValidators(plan, judged.plugins).length > 0
+    const checksBodies = changedValidators(plan, summaryOptions.plugins).length > 0
     const run = {
       cluster: agent.cluster,
       clock,
       id: random.hex(16),
-      ...judged,
+      ...summaryOptions,
       position: report.position ?? 0,
       durationMs: checksBodies ? Math.max(durationMs, validatingMsMin) : durationMs,
     }
@@ -59,12 +63,15 @@ export const shadow = defineFeature(({ agent, workers, setup, services: { clock,
     )
     ctx.respond = false
   }
-  const answer = (params: unknown) =>
-    servesTraffic(setup.config) ? own.answer(params) : { state: 'no-proxy' }
-  return { answers: { [shadowMethod]: answer }, sendShadowed }
+  const handleCall = (params: unknown) =>
+    servesTraffic(setup.config) ? nodeShadow.handleCall(params) : { state: 'no-proxy' }
+  return { answers: { [shadowMethod]: handleCall }, sendShadowed }
 })
 
-/** A variable can fill a name, or the path that requests use. Short values would also match other words. */
+/**
+ * Masks the values of environment variables in the report, since a variable can appear in a name or in a
+ * request path. Short values are skipped, because they would also match other words.
+ */
 function withoutVariables(
   shadow: ShadowReport,
   { environment, show_secrets }: ConfigurationRequest,
@@ -80,19 +87,19 @@ function withoutVariables(
 function lateResponse(
   stream: EventResponse,
   response: ServerResponse,
-  makeBody: (signal: AbortSignal) => Promise<Buffer>,
+  createBody: (signal: AbortSignal) => Promise<Buffer>,
 ) {
   const sendHeartbeat = () => response.writableEnded || stream.write([])
   return {
     start() {
       if (!stream.start(sendHeartbeat, 'application/json')) return
       sendHeartbeat()
-      makeBody(stream.signal).then(
+      createBody(stream.signal).then(
         (body) => stream.hasEnded || response.end(body),
         (error) => stream.fail(error),
       )
     },
-    // An orderly end would pass for a response without a report.
+    // A clean end would look like a response without a report.
     stop: () => response.destroy(),
   }
 }

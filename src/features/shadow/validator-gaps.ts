@@ -1,4 +1,5 @@
-// Decides whether a run has seen enough requests and bodies to judge a new or changed validator.
+// Decides whether a shadow run has seen enough requests and bodies to evaluate a new or changed validator
+// plugin.
 import type { Risk, ShadowPlan } from '../../admin/declarative/planning/shadow-plan.ts'
 import { type ShippedPlugin, traitsKey } from '../../plugins/api/shipped.ts'
 import type { ShadowFindings, ValidatedRequests } from '../../reports/shadow-report.ts'
@@ -6,12 +7,14 @@ import type { ShadowFindings, ValidatedRequests } from '../../reports/shadow-rep
 type GuardRisk = Risk & { readonly kind: 'guard' }
 
 /**
- * So many comparisons miss rules that reject a tenth of the requests in one of 200 runs. Each route needs its
- * share of them, since decK makes a route of each operation.
+ * With this many comparisons, a rule that rejects a tenth of the requests is missed in one of 200 runs. Each
+ * route needs its share of them, since decK creates a route for each operation.
  */
 const comparedMin = 50
 
-/** Every skipped body may be invalid, so a larger share could hide rules that reject a tenth. */
+/**
+ * Every skipped body may be invalid, so a larger share could hide rules that reject a tenth of the requests.
+ */
 const skippedShareMax = 0.05
 
 /** Returns the new and changed validators that can reject requests. */
@@ -27,15 +30,17 @@ export function validatorGaps(validators: readonly GuardRisk[], findings: Shadow
   // A change of routes can bring requests to a validator that is unchanged.
   const subjects = validators.length > 0 ? validators.map(({ label }) => label) : [...reached]
   if (represented < requests / 2) return subjects.map((subject) => tooFew(subject, compared, requests))
-  const met = reached.union(new Set(unjudged))
+  const exercised = reached.union(new Set(unjudged))
   const neededPerRequest = comparedMin / Math.max(1, sumOf(validated, 'requests'))
   return [
-    ...validators.flatMap(({ name, label }) => (met.has(name) ? [] : `${label}, which no request reached`)),
+    ...validators.flatMap(({ name, label }) =>
+      exercised.has(name) ? [] : `${label}, which no request reached`,
+    ),
     ...validated.filter(({ skipped, bodies }) => skipped > bodies * skippedShareMax).map(describeSkipped),
-    ...[...Map.groupBy(validated, placeOf)].flatMap(([place, operations]) => {
+    ...[...Map.groupBy(validated, locationOf)].flatMap(([location, operations]) => {
       const [compared, requests] = [sumOf(operations, 'compared'), sumOf(operations, 'requests')]
       const needed = Math.min(requests * neededPerRequest, (requests - sumOf(operations, 'skipped')) / 2)
-      return compared >= Math.round(needed) ? [] : tooFew(place, compared, requests)
+      return compared >= Math.round(needed) ? [] : tooFew(location, compared, requests)
     }),
   ]
 }
@@ -46,14 +51,14 @@ function sumOf(all: readonly ValidatedRequests[], name: 'compared' | 'requests' 
 
 function describeSkipped(counts: ValidatedRequests): string {
   const { operation, skipped, bodies } = counts
-  const place = operation ? `${placeOf(counts)}: ${operation}` : placeOf(counts)
-  return `${place}, where ${skipped} of ${bodies} bodies were too large or incomplete`
+  const location = operation ? `${locationOf(counts)}: ${operation}` : locationOf(counts)
+  return `${location}, where ${skipped} of ${bodies} bodies were too large or incomplete`
 }
 
 function tooFew(subject: string, compared: number, requests: number): string {
   return `${subject}, where only ${compared} of ${requests} requests were compared (try a longer run)`
 }
 
-function placeOf({ plugin, route }: ValidatedRequests): string {
+function locationOf({ plugin, route }: ValidatedRequests): string {
   return route ? `${plugin} on route ${route}` : plugin
 }

@@ -1,4 +1,5 @@
-// The health of an upstream's targets as this node sees it, and verdicts by hand, which hold on all nodes.
+// The health of an upstream's targets as this node sees it, and manual health overrides, which apply on all
+// nodes.
 
 import { isIP } from 'node:net'
 import { z } from 'zod'
@@ -53,12 +54,12 @@ export interface NodeHealth {
 }
 
 export interface TargetHealthSource {
-  /** @param upstream  its id */
+  /** @param upstream  the upstream's id */
   health(upstream: string): UpstreamHealth | undefined
-  /** Given on a node without a proxy. Resolves to undefined if no node that has one answers. */
+  /** Set on a node without a proxy. Resolves to undefined if no proxy node responds. */
   readonly healthElsewhere?: ((upstream: string) => Promise<NodeHealth | undefined>) | undefined
   /**
-   * Returns the nodes that have set it.
+   * Overrides a target's health on all nodes, and returns which nodes have applied it.
    * @param mark.address  `ip:port`; without it, all addresses of the target
    */
   mark(mark: {
@@ -80,7 +81,7 @@ const healthReport = z
   .object({ data: listOf(anyObject), next: z.null(), node_id: text })
   .or(z.object({ data: anyObject }))
 
-const verdicts = ['healthy', 'unhealthy'] as const
+const healthStates = ['healthy', 'unhealthy'] as const
 
 export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly AdminOperation[] {
   const { store, model, targetHealth } = options
@@ -126,12 +127,15 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly A
     },
   }
 
-  /** @param address  of a target with several */
-  const markRoute = (verdict: (typeof verdicts)[number], address: '' | '/:address'): AdminOperation => ({
+  /** @param address  the path segment that selects one address of a target with several */
+  const markRoute = (
+    healthState: (typeof healthStates)[number],
+    address: '' | '/:address',
+  ): AdminOperation => ({
     method: 'put',
     storesNothing: true,
-    path: `/upstreams/:upstreams/targets/:targets${address}/${verdict}`,
-    summary: `Marks a target as ${verdict} on all nodes, until a probe or request changes its health`,
+    path: `/upstreams/:upstreams/targets/:targets${address}/${healthState}`,
+    summary: `Marks a target as ${healthState} on all nodes, until a probe or request changes its health`,
     parameters: [
       pathParameter('upstreams', 'name or id'),
       pathParameter('targets', 'address or id'),
@@ -153,7 +157,7 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly A
         upstream: id as string,
         target: text,
         ...(marked && { address: marked }),
-        isHealthy: verdict === 'healthy',
+        isHealthy: healthState === 'healthy',
       })
       setDeliveryHeaders(ctx, delivery)
       ctx.status = 204
@@ -161,7 +165,10 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly A
   })
   return [
     healthRoute,
-    ...verdicts.flatMap((verdict) => [markRoute(verdict, ''), markRoute(verdict, '/:address')]),
+    ...healthStates.flatMap((healthState) => [
+      markRoute(healthState, ''),
+      markRoute(healthState, '/:address'),
+    ]),
   ]
 }
 
@@ -176,7 +183,10 @@ async function readHealth({ nodeId, targetHealth }: UpstreamHealthOptions, id: s
   )
 }
 
-/** Spells an IP address as DNS does. Returns undefined for the target itself: all its addresses are meant. */
+/**
+ * Formats an IP address the way DNS results have it. Returns undefined for the target itself: all its
+ * addresses are meant.
+ */
 function parseMarkedAddress(given: string, target: string): string | undefined {
   const text = formatTarget(given)
   if (text.toLowerCase() === target.toLowerCase()) return undefined
@@ -191,7 +201,7 @@ function describeHealth(target: TargetHealth): JsonObject {
   return { health: target.health, data: { ...describeHost(target), addresses } }
 }
 
-/** Kong's own view of the balancer, which has other names for the same. */
+/** Kong's own view of the balancer, which has other names for the same values. */
 function describeBalancer({ isServing, targets }: UpstreamHealth): JsonObject {
   const hosts = targets.map((target) => {
     const addresses = target.addresses.map(({ health, ...address }) => ({
@@ -209,7 +219,7 @@ function describeHost({ host, port, dns, addresses, target }: TargetHealth): Jso
 }
 
 function weightsOf(addresses: readonly AddressHealth[]): JsonObject {
-  const sum = (some: readonly AddressHealth[]) => some.reduce((sum, { weight }) => sum + weight, 0)
+  const sum = (subset: readonly AddressHealth[]) => subset.reduce((sum, { weight }) => sum + weight, 0)
   const total = sum(addresses)
   const unavailable = sum(addresses.filter(({ health }) => health === 'UNHEALTHY'))
   return { total, available: total - unavailable, unavailable }

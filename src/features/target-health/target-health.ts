@@ -1,4 +1,5 @@
-// The health of targets in the Admin API, and the marks by which a person overrules it on all nodes.
+// The health of targets in the Admin API, and the manual overrides of it that an operator can set on all
+// nodes.
 
 import { z } from 'zod'
 import type { RouteContext } from '../../admin/kong3/admin.ts'
@@ -11,9 +12,9 @@ import { queryTrafficNode } from '../../cluster/traffic-nodes.ts'
 import { nodeIdOf } from '../../node/host/node-id.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { servesTraffic } from '../../settings/roles.ts'
+import { HealthOverrides } from './health-overrides.ts'
 import type { NodeHealth, TargetHealthSource } from './routes.ts'
 import { upstreamHealthRoutes } from './routes.ts'
-import { TargetMarks } from './target-marks.ts'
 
 const address = z.object({ ip: z.string(), port: z.int(), weight: z.number(), health: z.string() })
 const target = z.object({
@@ -25,35 +26,35 @@ const target = z.object({
   addresses: z.array(address).readonly(),
 })
 
-/** A node without a proxy does not know this question. */
-const question = new QueryDefinition(
+/** A node without a proxy does not support this query. */
+const upstreamHealthQuery = new QueryDefinition(
   'upstream-health',
   z.object({ upstream: z.string() }),
   z.object({ isServing: z.boolean(), isChecked: z.boolean(), targets: z.array(target).readonly() }),
 )
 
 export const targetHealth = defineFeature(({ setup, services, agent: { cluster }, upstreams, datastore }) => {
-  const marks = new TargetMarks(upstreams)
+  const overrides = new HealthOverrides(upstreams)
   const hasProxy = servesTraffic(setup.config)
-  const ownAnswer = question.handleWith(({ upstream }) => {
+  const healthHandler = upstreamHealthQuery.handleWith(({ upstream }) => {
     const found = upstreams.find(upstream)
     return found ? { isServing: found.isServing, isChecked: found.isChecked, targets: found.targets } : null
   })
   const source: TargetHealthSource = {
     health: (upstream) => upstreams.find(upstream),
     healthElsewhere: hasProxy ? undefined : (upstream) => healthElsewhere(cluster, upstream),
-    mark: (mark) => marks.set(cluster, mark),
+    mark: (mark) => overrides.set(cluster, mark),
   }
   return {
-    collectMarks: () => marks.collect(cluster),
-    answers: { ...marks.answers, ...(hasProxy && ownAnswer) },
+    collectMarks: () => overrides.collect(cluster),
+    answers: { ...overrides.answers, ...(hasProxy && healthHandler) },
     routes: (admin: RouteContext) =>
       reserved(withCopyReads({ ...admin, targetHealth: source }, upstreamHealthRoutes)),
-    start: () => marks.adopt(cluster, services.clock, datastore.readHealthOverrides),
+    start: () => overrides.adopt(cluster, services.clock, datastore.readHealthOverrides),
   }
 })
 
 async function healthElsewhere(cluster: Cluster, upstream: string): Promise<NodeHealth | undefined> {
-  const reply = await queryTrafficNode(cluster, question, { upstream })
+  const reply = await queryTrafficNode(cluster, upstreamHealthQuery, { upstream })
   return reply && { nodeId: nodeIdOf(reply.node), found: reply.answer }
 }

@@ -1,5 +1,5 @@
-// Keeps the indexes of the log built, in the background. An update or the restore of a dump can leave one
-// missing.
+// Builds missing indexes of the event log in the background. An upgrade or the restore of a dump can leave
+// one missing.
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -15,9 +15,9 @@ export interface LogIndexerDeps {
   readonly logger: Logger
 }
 
-/** The rest of the start goes first. */
+/** Lets the rest of startup go first. */
 const firstDelayMs = 2000
-/** A round without work reads the catalog once. */
+/** A round without work reads the system catalog once. */
 const intervalMs = 60_000
 /** A build that fails has cost a scan of the log, and may fail for the same reason again. */
 const failurePauseMs = 10 * 60_000
@@ -30,7 +30,7 @@ export function logIndexer(deps: LogIndexerDeps): Loop {
   return every(deps.clock, round, () => firstDelayMs)
 }
 
-/** Returns false if Postgres has refused or cancelled a build. */
+/** Returns false if Postgres has rejected or cancelled a build. */
 async function build({ database, clock, logger }: LogIndexerDeps, signal: AbortSignal): Promise<boolean> {
   let index: string | undefined
   const onBuilding = (name: string) => {

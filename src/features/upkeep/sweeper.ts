@@ -16,13 +16,15 @@ export interface SweeperDeps {
   readonly logger: Logger
 }
 
-/** Mean interval, randomized by half. Each run is a cheap index scan. */
+/** Mean interval, with ±50% jitter. Each run is a cheap index scan. */
 const everyMs = 60_000
 
 /** Rows per statement, which holds their locks for about 10 ms. */
 const rowsMax = 1000
 
-/** Fewer for logged rows, because their events form one transaction and one message to each node. */
+/**
+ * Fewer for tables in the event log, because their events form one transaction and one message to each node.
+ */
 const loggedMax = 100
 
 /** Recorded in events. */
@@ -45,18 +47,19 @@ export class Sweeper {
   async sweep(): Promise<void> {
     for (const entity of this.#deps.entities()) {
       if (entity.expires === undefined) continue
-      const most = entity.logged === false ? rowsMax : loggedMax
-      let removed = most
-      while (removed === most && !this.loop.signal.aborted) removed = await this.#remove(entity, most)
+      const batchSize = entity.logged === false ? rowsMax : loggedMax
+      let removed = batchSize
+      while (removed === batchSize && !this.loop.signal.aborted)
+        removed = await this.#remove(entity, batchSize)
     }
   }
 
   /** Returns the number of deleted rows. */
-  async #remove(entity: Table, most: number): Promise<number> {
+  async #remove(entity: Table, batchSize: number): Promise<number> {
     const table = sql.table(entity.name)
     const query = sql`
       delete from ${table} where ctid = any (array(
-        select ctid from ${table} where ${isExpired(entity)} limit ${most} for update skip locked
+        select ctid from ${table} where ${isExpired(entity)} limit ${batchSize} for update skip locked
       ))`
     const { database } = this.#deps
     if (entity.logged === false) return Number((await query.execute(database.primary)).numAffectedRows)

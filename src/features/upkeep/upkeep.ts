@@ -1,4 +1,4 @@
-// The upkeep of Postgres: deletes expired rows, builds the indexes of the log, and tells how far back the
+// Postgres maintenance: deletes expired rows, builds the indexes of the log, and reports how far back the
 // history reaches.
 
 import { ChangeLog } from '../../admin/history/change-log.ts'
@@ -10,7 +10,7 @@ import { retentionOf } from '../../node/steps/node-setup.ts'
 import { logIndexer } from './log-indexer.ts'
 import { Sweeper } from './sweeper.ts'
 
-/** A status or a scrape waits this long for Postgres to say how far back the history reaches. */
+/** A status or a scrape waits this long for Postgres to report how far back the history reaches. */
 const reachWaitMs = 250
 
 export const upkeep = defineFeature(createUpkeep, [

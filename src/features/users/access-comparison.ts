@@ -1,5 +1,5 @@
-// Finds the access settings in which nodes differ: the question to the nodes, and the answer of each. The
-// answers are digests, by which a guessed token could be tested, so only names of nodes leave this file.
+// Finds the access settings in which nodes differ. Contains both the query to the nodes and its handler. The
+// replies are digests, against which a guessed token could be tested, so only node names leave this file.
 import { createHmac } from 'node:crypto'
 import { z } from 'zod'
 import type { Random } from '../../base/random.ts'
@@ -14,8 +14,8 @@ import { type Config, signInOf } from '../../settings/config.ts'
 import { adminSettings, listenersOf } from '../../settings/listeners.ts'
 import type { SignInConf } from '../../settings/sign-in-conf.ts'
 
-/** An answer has a digest for each setting that the node compares. */
-const question = new QueryDefinition(
+/** A reply has a digest for each setting that the node compares. */
+const accessQuery = new QueryDefinition(
   'access',
   z.object({ salt: z.string() }),
   z.record(z.string(), z.string()),
@@ -23,23 +23,23 @@ const question = new QueryDefinition(
 
 /**
  * Compares the admin tokens and access settings of all nodes. The comparison skips a node that does not
- * answer, or whose version lacks the method or a setting.
+ * reply, or whose version lacks the method or a setting.
  */
 export async function compareAccess(
-  cluster: Pick<Cluster, 'ask'>,
+  cluster: Pick<Cluster, 'queryAll'>,
   random: Random,
 ): Promise<AccessDifference[]> {
   const salt = random.hex(16)
-  const answers = await question.queryAll(
+  const replies = await accessQuery.queryAll(
     cluster,
     { salt },
     { limitMs: statusLimitMs, isReport: true, only: isInMesh },
   )
-  const digests = [...answers].flatMap(([node, bySetting = {}]) =>
+  const digests = [...replies].flatMap(([node, bySetting = {}]) =>
     Object.entries(bySetting).map(([setting, digest]) => ({ node, setting, digest })),
   )
   return [...Map.groupBy(digests, ({ setting }) => setting)]
-    .map(([setting, ofSetting]) => ({ setting, groups: groupNodes(ofSetting) }))
+    .map(([setting, settingDigests]) => ({ setting, groups: groupNodes(settingDigests) }))
     .filter(({ groups }) => groups.length > 1)
 }
 
@@ -49,8 +49,8 @@ function groupNodes(digests: readonly { readonly node: string; readonly digest: 
     .sort((a, b) => b.length - a.length || String(a).localeCompare(String(b)))
 }
 
-export function accessAnswers(config: () => Config): QueryHandlers {
-  return question.handleWith(({ salt }) => {
+export function accessHandlers(config: () => Config): QueryHandlers {
+  return accessQuery.handleWith(({ salt }) => {
     const digestOf = (value: unknown) =>
       createHmac('sha256', salt).update(JSON.stringify(value)).digest('hex')
     return Object.fromEntries(
@@ -60,7 +60,7 @@ export function accessAnswers(config: () => Config): QueryHandlers {
 }
 
 /**
- * Later versions must give each value the same form. `admin_api_origins` and the `redirect_uri` of the
+ * Later versions must produce each value in the same form. `admin_api_origins` and the `redirect_uri` of the
  * sign-in are left out, since they can have the node's own name.
  */
 function accessOf(config: Config): Record<string, unknown> {
@@ -85,6 +85,6 @@ function membersOf(conf: SignInConf): unknown[] {
   return [issuer, clientId, clientSecret, asSet(scopes), adminClaim, groupsClaim, asSet(rules)]
 }
 
-function asSet(texts: readonly string[]): string[] {
-  return [...new Set(texts)].sort()
+function asSet(values: readonly string[]): string[] {
+  return [...new Set(values)].sort()
 }

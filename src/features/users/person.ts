@@ -1,4 +1,4 @@
-// Decides from an issuer's claims who a person is, and which roles the person has.
+// Decides from an OpenID Connect issuer's claims who a person is, and which roles the person has.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { type Role, roleNames } from '../../reports/users.ts'
 
@@ -8,7 +8,7 @@ export interface ClaimRules {
   /** The path of the claim with the groups. */
   readonly groupsClaim: readonly string[]
   readonly roles: readonly (readonly [groupOrAddress: string, role: Role])[]
-  /** True if Kong's groups give no role. */
+  /** True if groups in Kong's format (`kongGroups`) grant no role. */
   readonly onlyMappedRoles?: boolean | undefined
 }
 
@@ -24,11 +24,11 @@ const kongGroups = roleNames.map((role) => [`default:${role}`, role] as const)
 
 /**
  * Names reach terminals and history, where control characters and invisible ones could fake a line or another
- * person. A subject has at most 255 characters (OpenID Connect Core, 2), and an address has fewer.
+ * person. A subject has at most 255 characters (OpenID Connect Core, 2), and an email address has fewer.
  */
 const printable = /^(?! )[^\p{C}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]{1,255}(?<! )$/u
 
-/** A refusal is a sentence for the person. */
+/** `refusal` is the error message that the person sees. */
 export function personOf(claims: JsonObject, rules: ClaimRules): Person | { readonly refusal: string } {
   const { adminClaim } = rules
   const name = adminClaim === 'email' ? verifiedAddressOf(claims) : claimAt(claims, [adminClaim])
@@ -43,13 +43,16 @@ export function personOf(claims: JsonObject, rules: ClaimRules): Person | { read
   return { refusal: `${name} has no role on this gateway: ${reason}` }
 }
 
-/** Keycloak writes the group `a` as `/a`. A subgroup keeps its parents, so it passes for no other group. */
+/**
+ * Keycloak writes the group `a` as `/a`. A subgroup keeps its parents, so it cannot be mistaken for another
+ * group.
+ */
 export function groupsOf(claims: JsonObject, { groupsClaim }: ClaimRules): string[] {
   const groups = [claimAt(claims, groupsClaim)].flat()
   return groups.filter((group) => typeof group === 'string').map(withoutRoot)
 }
 
-/** A name with `@` is an address and never a group, unless it begins with a slash. */
+/** A name with `@` is an email address and never a group, unless it begins with a slash. */
 function rolesOf(claims: JsonObject, rules: ClaimRules): Role[] {
   const [groups, address] = [groupsOf(claims, rules), verifiedAddressOf(claims)]
   const held = [...(rules.onlyMappedRoles ? [] : kongGroups), ...rules.roles].filter(([name]) =>
@@ -58,7 +61,7 @@ function rolesOf(claims: JsonObject, rules: ClaimRules): Role[] {
   return roleNames.filter((role) => held.some(([, given]) => given === role))
 }
 
-/** Many issuers let people type any address. Amazon Cognito sends the flag as text. */
+/** Many issuers let people type any address. Amazon Cognito sends the flag as a string. */
 function verifiedAddressOf({ email, email_verified: flag }: JsonObject): string | undefined {
   return typeof email === 'string' && (flag === true || flag === 'true') ? inLowerCase(email) : undefined
 }

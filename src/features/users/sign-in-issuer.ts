@@ -1,5 +1,5 @@
-// The issuer of the sign-in to the Admin UI. Its code is that of the plugin openid-connect, and is loaded at
-// the first sign-in.
+// The client for the OpenID Connect issuer through which users sign in to the Admin UI. It uses the code of
+// the openid-connect plugin, which is loaded at the first sign-in.
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject } from '../../base/json.ts'
 import { GrantRefused, IssuerAway } from '../../plugins/kit/openid/errors.ts'
@@ -7,7 +7,7 @@ import type { Grant, IssuerClient } from '../../plugins/kit/openid/issuer-client
 import type { IssuerSettings } from '../../plugins/kit/openid/issuer-settings.ts'
 import type { Issuers, IssuersHost } from '../../plugins/kit/openid/issuers.ts'
 import type { SignInConf } from '../../settings/sign-in-conf.ts'
-import type { IssuerAnswer, SignInOptions } from './sign-in-routes.ts'
+import type { IssuerResult, SignInOptions } from './sign-in-routes.ts'
 
 type Network = Pick<IssuersHost, 'authorities' | 'outgoingProxy'>
 
@@ -19,7 +19,10 @@ export interface SignInIssuerDeps extends Pick<IssuersHost, 'clock' | 'logger'> 
 /** A person waits for each response. The plugin has the same default. */
 const timeoutMs = 10_000
 
-/** Outlasts reloads, and so do the issuer's documents unless the way to the issuer has changed. */
+/**
+ * Survives reloads. So do the issuer's cached documents, unless the network settings for reaching it have
+ * changed.
+ */
 export class SignInIssuer {
   readonly #deps: SignInIssuerDeps
   #open: { readonly network: Network; readonly issuers: Issuers } | undefined
@@ -32,9 +35,9 @@ export class SignInIssuer {
     const { redirectUri, adminClaim, groupsClaim, roles, onlyMappedRoles } = conf
     return {
       rules: { adminClaim, groupsClaim, roles, onlyMappedRoles },
-      begin: (attempt) => this.#ask(conf, (client) => client.signInUrl(attempt, redirectUri)),
+      begin: (attempt) => this.#callIssuer(conf, (client) => client.signInUrl(attempt, redirectUri)),
       redeem: (attempt, search) =>
-        this.#ask(conf, async (client, issuers) =>
+        this.#callIssuer(conf, async (client, issuers) =>
           claimsOf(await client.redeem(attempt, redirectUri, search), issuers),
         ),
     }
@@ -45,10 +48,10 @@ export class SignInIssuer {
     this.#open = undefined
   }
 
-  async #ask<Value>(
+  async #callIssuer<Value>(
     conf: SignInConf,
     call: (client: IssuerClient, issuers: Issuers) => Promise<Value>,
-  ): Promise<IssuerAnswer<Value>> {
+  ): Promise<IssuerResult<Value>> {
     const { IssuerClient } = await import('../../plugins/kit/openid/issuer-client.ts')
     try {
       const issuers = await this.#issuers()
@@ -70,13 +73,16 @@ export class SignInIssuer {
   }
 }
 
-/** The claims have three sources, and the flag of one must not vouch for the address of another. */
+/**
+ * The claims come from three sources. `email_verified` from one of them must not vouch for the `email` from
+ * another, so it is dropped in that case.
+ */
 function claimsOf({ claims, idToken, userInfo, accessToken }: Grant, issuers: Issuers): JsonObject {
   const { email_verified: _, ...others } = claims
   const sources = [issuers.read(idToken)?.claims, userInfo, issuers.read(accessToken)?.claims]
-  const isOfAddress = (source?: JsonObject) =>
+  const hasSameEmailClaims = (source?: JsonObject) =>
     source?.email === claims.email && source?.email_verified === claims.email_verified
-  return sources.some(isOfAddress) ? claims : others
+  return sources.some(hasSameEmailClaims) ? claims : others
 }
 
 function settingsOf({ issuer, clientId, clientSecret, scopes }: SignInConf): IssuerSettings {

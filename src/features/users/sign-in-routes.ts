@@ -1,4 +1,4 @@
-// /auth: the sign-in to the Admin UI by OpenID Connect, which ends in a user that expires. A node stores
+// /auth: the sign-in to the Admin UI by OpenID Connect, which creates a user that expires. A node stores
 // nothing before the issuer has vouched for a person, so any node can finish what another has begun.
 import { hash } from 'node:crypto'
 import type { RouterContext } from '@koa/router'
@@ -22,16 +22,19 @@ import { UserApi, type UserApiOptions } from './user-api.ts'
 export interface SignInOptions {
   readonly rules: ClaimRules
   /** Resolves to the URL of the issuer's page. */
-  begin(attempt: Attempt): Promise<IssuerAnswer<string>>
+  begin(attempt: Attempt): Promise<IssuerResult<string>>
   /**
    * Resolves to the verified claims.
    * @param search  the query that the issuer gave the browser
    */
-  redeem(attempt: Attempt, search: string): Promise<IssuerAnswer<JsonObject>>
+  redeem(attempt: Attempt, search: string): Promise<IssuerResult<JsonObject>>
 }
 
-/** The reason of a refusal has no secrets. That of an absence is in the log already. */
-export type IssuerAnswer<Value> =
+/**
+ * The reason for a rejection contains no secrets. `away` means that the issuer is unreachable; the cause is
+ * already in the log.
+ */
+export type IssuerResult<Value> =
   | { readonly kind: 'given'; readonly value: Value }
   | { readonly kind: 'refused'; readonly reason: string }
   | { readonly kind: 'away' }
@@ -40,22 +43,28 @@ type Attempt = Readonly<Record<'state' | 'nonce' | 'verifier', string>>
 
 type Deps = UserApiOptions & Pick<AdminServerOptions, 'requireWritable'>
 
-/** A person who is removed at the issuer is out after this time. */
-const lifeSeconds = 3600
+/** A person who is removed at the issuer loses access after this time. */
+const signInTtlSeconds = 3600
 
-/** Anybody can make a node call the issuer. People need far fewer calls at once, as each takes a moment. */
+/**
+ * The limit of concurrent code exchanges, since anybody can make a node call the issuer. Real users need far
+ * fewer, as each call is short.
+ */
 const redemptionsMax = 16
 
-/** So many more are kept for addresses that have none under way, or one stranger could lock everybody out. */
+/**
+ * This many more are reserved for client addresses that have none in progress. Otherwise one attacker could
+ * lock everybody out.
+ */
 const redemptionsReserved = 16
 
 /** The longest codes, those of Entra ID, have some 2,000 characters. */
 const bodyBytesMax = 16 * 1024
 
-/** Bounds the texts of strangers and of the issuer in responses and in the log. */
+/** Bounds text from unauthenticated clients and from the issuer in responses and in the log. */
 const quotedLengthMax = 500
 
-const issuerAway =
+const issuerUnreachableMessage =
   'This node did not get a usable response from the issuer; see its log for the reason. Tokens still work'
 
 export function signInRoutes(options: SignInOptions, deps: Deps): readonly AdminOperation[] {
@@ -126,10 +135,10 @@ class SignIns {
   async begin(ctx: RouterContext): Promise<void> {
     ctx.set('Cache-Control', 'no-store')
     const attempt = attemptOf(this.#deps.random.hex(32))
-    const answer = await this.#options.begin(attempt)
-    if (answer.kind === 'refused') this.#log(ctx, 'issuer offers no sign-in', { reason: answer.reason })
-    if (answer.kind !== 'given') throw new SignInUnavailable(issuerAway)
-    send(ctx, 200, { url: answer.value, ...attempt })
+    const result = await this.#options.begin(attempt)
+    if (result.kind === 'refused') this.#log(ctx, 'issuer offers no sign-in', { reason: result.reason })
+    if (result.kind !== 'given') throw new SignInUnavailable(issuerUnreachableMessage)
+    send(ctx, 200, { url: result.value, ...attempt })
   }
 
   async finish(ctx: RouterContext): Promise<void> {
@@ -143,7 +152,12 @@ class SignIns {
       this.#log(ctx, 'person not admitted', { reason: person.refusal, groups })
       throw forbidden(person.refusal)
     }
-    const user = { ...person, name: signInPrefix + person.name, issuer: String(claims.iss), ttl: lifeSeconds }
+    const user = {
+      ...person,
+      name: signInPrefix + person.name,
+      issuer: String(claims.iss),
+      ttl: signInTtlSeconds,
+    }
     send(ctx, 201, await this.#users.create(ctx, { ...user, enabled: true }, signInActor))
   }
 
@@ -162,26 +176,26 @@ class SignIns {
       throw new SignInUnavailable('Too many sign-ins are in progress on this node. Sign in again')
     }
     clients.push(client)
-    const answer = await this.#options
+    const result = await this.#options
       .redeem(attempt, search)
       .finally(() => clients.splice(clients.indexOf(client), 1))
-    if (answer.kind === 'given') return answer.value
-    if (answer.kind === 'away') throw new SignInUnavailable(issuerAway)
-    const reason = answer.reason.slice(0, quotedLengthMax)
+    if (result.kind === 'given') return result.value
+    if (result.kind === 'away') throw new SignInUnavailable(issuerUnreachableMessage)
+    const reason = result.reason.slice(0, quotedLengthMax)
     this.#log(ctx, 'sign-in failed', { reason })
     throw unauthorized(`Sign-in failed: ${reason}`)
   }
 
-  #log({ ip: client, state: { requestId } }: RouterContext, sentence: string, fields: LogFields): void {
-    this.#throttle.log(sentence, (keptBack) =>
-      this.#deps.logger.warn(sentence, { ...fields, client, requestId, keptBack }),
+  #log({ ip: client, state: { requestId } }: RouterContext, message: string, fields: LogFields): void {
+    this.#throttle.log(message, (suppressed) =>
+      this.#deps.logger.warn(message, { ...fields, client, requestId, keptBack: suppressed }),
     )
   }
 }
 
 /**
- * The verifier is the only value that stands in no URL. The nonce follows from it, so a stolen code is
- * useless even at an issuer that ignores PKCE.
+ * The verifier is the only value that never appears in a URL. The nonce is derived from it, so a stolen code
+ * is useless even at an issuer that ignores PKCE.
  */
 function attemptOf(verifier: string): Attempt {
   const digest = (purpose: string) => hash('sha256', `${purpose} ${verifier}`, 'base64url')

@@ -1,4 +1,5 @@
-// Request handlers for users. A write is on all nodes before its response is sent, as that of any other row.
+// Request handlers for users. As for any other entity, a write is applied on all nodes before its response is
+// sent.
 
 import type { RouterContext } from '@koa/router'
 import { pageBody, parseOffset, parseSize } from '../../admin/kong3/listing.ts'
@@ -32,7 +33,7 @@ export type NewUser = Pick<User, 'name' | 'roles'> &
 export type UserChange = Partial<Pick<User, 'enabled' | 'comment' | 'roles' | 'ttl'>>
 
 /** Far more sign-ins than one person makes in an hour. */
-const namesakesMax = 10_000
+const sameNameUsersMax = 10_000
 
 export class UserApi {
   readonly #options: UserApiOptions
@@ -57,20 +58,20 @@ export class UserApi {
     return this.#show(user)
   }
 
-  /** Makes a token unless one is given, and returns only such a token. */
+  /** Generates a token unless one is given. Only a generated token is returned. */
   async create(ctx: RouterContext, user: NewUser, actor: Actor = actorOf(ctx)): Promise<CreatedUser> {
     const { user_token: given, ...fields } = user
     const token = given ?? newToken(this.#options.random)
     const created = await this.#write(ctx, actor, async (rows) => {
-      const namesake = (await rows.read(usersTable, { name: user.name, subject: null })) as UserRow | null
-      if (namesake && this.#hasExpired(namesake)) await rows.remove(usersTable, { id: namesake.id })
+      const existing = (await rows.read(usersTable, { name: user.name, subject: null })) as UserRow | null
+      if (existing && this.#hasExpired(existing)) await rows.remove(usersTable, { id: existing.id })
       const columns = this.#columnsOf(fields)
       return rows.insert(usersTable, {
         ...columns,
         created_at: columns.updated_at,
         token_hash: hashToken(token),
       })
-    }).catch((error) => refuseTaken(error, user.name))
+    }).catch((error) => rejectDuplicate(error, user.name))
     return { ...this.#show(created as UserRow), ...(given === undefined && { user_token: token }) }
   }
 
@@ -92,7 +93,7 @@ export class UserApi {
     return this.#show(changed as UserRow)
   }
 
-  /** The name of a sign-in stands for all sign-ins of that person. */
+  /** The name of a sign-in selects all sign-ins of that person. */
   async remove(ctx: RouterContext, key: string, actor: Actor = actorOf(ctx)): Promise<void> {
     await this.#write(ctx, actor, async (rows) => {
       for (const { id } of await this.#find(rows, key)) await rows.remove(usersTable, { id })
@@ -103,7 +104,11 @@ export class UserApi {
   async #find(rows: RowReader, key: string): Promise<readonly [UserRow, ...UserRow[]]> {
     const id = key.toLowerCase()
     const where = isUuid(id) ? { id } : { name: key }
-    const found = (await rows.listById(usersTable, { where, after: null, size: namesakesMax })) as UserRow[]
+    const found = (await rows.listById(usersTable, {
+      where,
+      after: null,
+      size: sameNameUsersMax,
+    })) as UserRow[]
     const [first, ...others] = found.filter((user) => !this.#hasExpired(user))
     if (!first) throw notFound()
     return [first, ...others]
@@ -119,7 +124,7 @@ export class UserApi {
     const run = async (rows: StoreTransaction) => {
       result = await work(rows)
     }
-    // Users rarely change, so one subject orders all of their writes.
+    // Users rarely change, so one lock serializes all of their writes.
     const written = await store
       .write(actor, run, { subjects: [usersTable.name], isAbandoned: abandonmentOf(ctx) })
       .catch((error) => rethrowAfterReplication(ctx, error, store, actor))
@@ -129,8 +134,8 @@ export class UserApi {
 
   #columnsOf({ ttl, ...fields }: UserChange) {
     const nowMs = this.#options.clock.now()
-    const end = ttl !== undefined && { expires_at: ttl === null ? null : nowMs + ttl * 1000 }
-    return { ...fields, ...end, updated_at: Math.floor(nowMs / 1000) }
+    const expiry = ttl !== undefined && { expires_at: ttl === null ? null : nowMs + ttl * 1000 }
+    return { ...fields, ...expiry, updated_at: Math.floor(nowMs / 1000) }
   }
 
   #hasExpired(user: UserRow): boolean {
@@ -144,8 +149,8 @@ export class UserApi {
   }
 }
 
-/** The usual response would show the hash of a token. */
-function refuseTaken(error: unknown, name: string): never {
+/** The default error response would show the hash of a token. */
+function rejectDuplicate(error: unknown, name: string): never {
   if (!(error instanceof AlreadyExists)) throw error
   if (error.attribute === 'name') return rejectWith(uniqueViolation({ name }))
   throw new AdminError(409, 'Another user already has this token')

@@ -22,7 +22,7 @@ const changeable = {
   enabled: flag(true),
   comment: text({ len_max: 1000 }),
   roles,
-  // For credentials 0 means no end. A script that computes 0 must not get a token that is valid for ever.
+  // For credentials 0 means no expiry. A script that computes 0 must not get a token that is valid for ever.
   ttl: integer(1, 100_000_000),
 } satisfies Fields
 
@@ -44,14 +44,14 @@ export async function parseChange(
   user: User,
   tokenHash: string,
 ): Promise<UserChange> {
-  const stays = (name: string, value: Json) =>
+  const isUnchanged = (name: string, value: Json) =>
     name === 'user_token' ? hashToken(String(value)) === tokenHash : value === user[name as keyof User]
   const input: Record<string, Json> = {}
   for (const [name, value] of Object.entries(given.input)) {
     const isFixed = name === 'user_token' || (Object.hasOwn(user, name) && !Object.hasOwn(changeable, name))
     if (!isFixed) input[name] = value
-    else if (!stays(name, value))
-      refuseMember(name, 'cannot be changed: add a second user, then delete this one')
+    else if (!isUnchanged(name, value))
+      rejectField(name, 'cannot be changed: add a second user, then delete this one')
   }
   const row = await parse(model, changeable, { ...given, input })
   return Object.fromEntries(Object.entries(row).filter(([name]) => name in input))
@@ -61,34 +61,34 @@ export async function parseChange(
 export async function parseRoles(model: GatewayModel, given: Input, user: User): Promise<readonly Role[]> {
   const { name_or_id: key = user.id, ...input } = given.input
   if (key !== user.name && String(key).toLowerCase() !== user.id)
-    refuseMember('name_or_id', 'must match the user in the path')
+    rejectField('name_or_id', 'must match the user in the path')
   const fields = { roles: { ...roles, default: null, len_min: 1 } }
   return (await parse(model, fields, { ...given, input })).roles as readonly Role[]
 }
 
 async function parse(model: GatewayModel, fields: Fields, { input, isForm }: Input): Promise<JsonObject> {
   const entity: Entity = { name: 'rbac_users', fields, secrets: ['user_token'] }
-  // Kong takes several roles as one text with commas.
+  // Kong takes several roles as one comma-separated string.
   const split = typeof input.roles === 'string' ? { ...input, roles: splitList(input.roles) } : input
   return requireValid(await model.prepare(entity, { input: split, isForm }), entity).row
 }
 
-/** A colon marks a sign-in, and a path takes a UUID for an id. */
+/** A colon marks a sign-in, and a UUID in a path is treated as an id. */
 function checkName(name: string): Fault | undefined {
-  if (isUuid(name.toLowerCase())) return fault('cannot be a UUID')
+  if (isUuid(name.toLowerCase())) return fieldError('cannot be a UUID')
   if (/^[\p{L}\p{N}_][\p{L}\p{M}\p{N}._@+'-]*$/u.test(name)) return undefined
-  return fault("must start with a letter or digit, and contain only letters, digits and ._@+'-")
+  return fieldError("must start with a letter or digit, and contain only letters, digits and ._@+'-")
 }
 
 function checkToken(token: string): Fault | undefined {
-  if (isMeantAsReference(token)) return fault('cannot be a vault reference: provide the token itself')
-  return /^[\x21-\x7e]+$/.test(token) ? undefined : fault('must contain only visible ASCII characters')
+  if (isMeantAsReference(token)) return fieldError('cannot be a vault reference: provide the token itself')
+  return /^[\x21-\x7e]+$/.test(token) ? undefined : fieldError('must contain only visible ASCII characters')
 }
 
-function refuseMember(name: string, text: string): never {
-  return rejectWith(schemaViolation(RecordFaults.of({ [name]: fault(text) })))
+function rejectField(name: string, text: string): never {
+  return rejectWith(schemaViolation(RecordFaults.of({ [name]: fieldError(text) })))
 }
 
-function fault(text: string): Fault {
+function fieldError(text: string): Fault {
   return new Fault('plugin', text)
 }

@@ -34,13 +34,13 @@ const item = {
   right: 'users',
   parameters: [pathParameter('rbac_users', 'id or name of the user')],
 } as const
-const refusals = {
+const errorResponses = {
   400: 'Validation errors, by field',
   404: 'Not found',
   503: 'The database is unreachable or busy',
 }
 
-const tokenOfSettings =
+const settingsTokenMessage =
   "This token is defined in the node's settings, so changing the user's roles or deleting the user would have no effect. Use a different token"
 
 export function userRoutes(
@@ -54,7 +54,7 @@ export function userRoutes(
       method: 'get',
       summary: 'Lists users and sign-ins',
       parameters: pageParameters.filter(({ name }) => name !== 'tags'),
-      responses: { 200: jsonResponse('A page of results', pageSchema(shownUser)), ...refusals },
+      responses: { 200: jsonResponse('A page of results', pageSchema(shownUser)), ...errorResponses },
       handle: async (ctx) => send(ctx, 200, await api.list(ctx)),
     },
     {
@@ -65,13 +65,13 @@ export function userRoutes(
       responses: {
         201: jsonResponse('The new user', createdUser, writeHeaders),
         409: 'The name or token is already in use',
-        ...refusals,
+        ...errorResponses,
       },
       async handle(ctx) {
         ctx.set('Cache-Control', 'no-store')
         const user = await parseNewUser(model, await readInput(ctx))
         if (user.user_token && new KnownTokens(options).includes(user.user_token))
-          throw new AdminError(409, tokenOfSettings)
+          throw new AdminError(409, settingsTokenMessage)
         send(ctx, 201, await api.create(ctx, user))
       },
     },
@@ -79,7 +79,7 @@ export function userRoutes(
       ...item,
       method: 'get',
       summary: 'Retrieves a user',
-      responses: { 200: jsonResponse('The user', shownUser), ...refusals },
+      responses: { 200: jsonResponse('The user', shownUser), ...errorResponses },
       handle: async (ctx) => send(ctx, 200, await api.read(keyOf(ctx))),
     },
     {
@@ -87,7 +87,7 @@ export function userRoutes(
       method: 'patch',
       summary: 'Updates a user',
       body: userChange,
-      responses: { 200: jsonResponse('The updated user', shownUser, writeHeaders), ...refusals },
+      responses: { 200: jsonResponse('The updated user', shownUser, writeHeaders), ...errorResponses },
       async handle(ctx) {
         const given = await readInput(ctx)
         send(
@@ -101,7 +101,7 @@ export function userRoutes(
       ...item,
       method: 'delete',
       summary: 'Deletes a user, or all sign-ins with this name',
-      responses: { 204: { description: 'Deleted', headers: writeHeaders }, ...refusals },
+      responses: { 204: { description: 'Deleted', headers: writeHeaders }, ...errorResponses },
       async handle(ctx) {
         await api.remove(ctx, keyOf(ctx))
         ctx.status = 204
@@ -128,7 +128,7 @@ function roleRoutes(api: UserApi, model: GatewayModel): readonly AdminOperation[
       ...common,
       method: 'get',
       summary: "Lists a user's roles",
-      responses: { 200: jsonResponse('The roles', rolesSchema), ...refusals },
+      responses: { 200: jsonResponse('The roles', rolesSchema), ...errorResponses },
       handle: async (ctx) => send(ctx, 200, showRoles(await api.read(keyOf(ctx)))),
     },
     {
@@ -136,7 +136,10 @@ function roleRoutes(api: UserApi, model: GatewayModel): readonly AdminOperation[
       method: 'post',
       summary: 'Grants roles to a user',
       body,
-      responses: { 201: jsonResponse("All of the user's roles", rolesSchema, writeHeaders), ...refusals },
+      responses: {
+        201: jsonResponse("All of the user's roles", rolesSchema, writeHeaders),
+        ...errorResponses,
+      },
       async handle(ctx) {
         send(ctx, 201, showRoles(await changeRoles(ctx, (held, given) => [...new Set([...held, ...given])])))
       },
@@ -148,7 +151,7 @@ function roleRoutes(api: UserApi, model: GatewayModel): readonly AdminOperation[
       body,
       responses: {
         204: { description: 'The user no longer has these roles', headers: writeHeaders },
-        ...refusals,
+        ...errorResponses,
       },
       async handle(ctx) {
         await changeRoles(ctx, (held, given) => held.filter((role) => !given.includes(role)))

@@ -10,7 +10,7 @@ import { defineFeature } from '../../node/steps/feature.ts'
 import type { NamedParts } from '../../node/steps/feature-part.ts'
 import { isStale } from '../../node/steps/readiness.ts'
 import { signInOf } from '../../settings/config.ts'
-import { accessAnswers, compareAccess } from './access-comparison.ts'
+import { accessHandlers, compareAccess } from './access-comparison.ts'
 import { SignInIssuer } from './sign-in-issuer.ts'
 import type { SignInOptions } from './sign-in-routes.ts'
 import { signInRoutes } from './sign-in-routes.ts'
@@ -29,7 +29,7 @@ export const users = defineFeature((node) => {
   })
   return {
     access: () => accessOf(node),
-    answers: accessAnswers(() => setup.config),
+    answers: accessHandlers(() => setup.config),
     routes(admin: RouteContext) {
       const signIn = signInOf(setup.config)
       return accessRoutes(admin, signIn && issuer.optionsOf(signIn))

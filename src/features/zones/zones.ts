@@ -32,7 +32,7 @@ export const zones = defineFeature(createZones, [
 ])
 
 function createZones({ agent: { cluster }, zones: { own }, upstreams, lifecycle, setup }: FeatureNode) {
-  const askForZone = (node: string) => void cluster.query.reports({ only: ({ name }) => name === node })
+  const queryZone = (node: string) => void cluster.query.reports({ only: ({ name }) => name === node })
   return {
     zone: own,
     monitor: upstreams,
@@ -45,11 +45,11 @@ function createZones({ agent: { cluster }, zones: { own }, upstreams, lifecycle,
           ])
         : []
     },
-    /** A failed node cannot tell its zone, so each node is asked as soon as it can answer. */
+    /** A failed node cannot report its zone, so each node is queried as soon as it is reachable. */
     start() {
       if (!own && !setup.config.zones) return
-      const peers = cluster.watchPeers(askForZone)
-      const members = cluster.watchMembers(({ name }) => askForZone(name))
+      const peers = cluster.watchPeers(queryZone)
+      const members = cluster.watchMembers(({ name }) => queryZone(name))
       lifecycle.resources.use('zones of peers', { stop: peers.end })
       lifecycle.resources.use('zones of members', { stop: members.end })
       void cluster.query.reports()

@@ -57,13 +57,13 @@ describe('the notes of a datastore', () => {
     await test.query('alter table datastore_notes rename to away')
     try {
       await expected.start()
-      expect(expected.lack).to.include('the database has not yet confirmed')
+      expect(expected.notReadyReason).to.include('the database has not yet confirmed')
       expect(expected.problems[0]?.reason).to.include('check the connection to Postgres')
       hasRoutes = true
-      expect(expected.lack).to.equal(undefined)
+      expect(expected.notReadyReason).to.equal(undefined)
       hasRoutes = false
       await test.query('alter table away rename to datastore_notes')
-      await until(() => expected.lack === undefined)
+      await until(() => expected.notReadyReason === undefined)
     } finally {
       expected.stop()
     }

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemRandom } from '../../../src/base/random.ts'
-import { accessAnswers, compareAccess } from '../../../src/features/users/access-comparison.ts'
+import { accessHandlers, compareAccess } from '../../../src/features/users/access-comparison.ts'
 import { describeDifference } from '../../../src/reports/node-messages.ts'
 import type { NodeReply } from '../../../src/reports/node-reports.ts'
 import { loadConfig } from '../../../src/settings/config.ts'
@@ -11,7 +11,7 @@ const usual = { TROOP_ADMIN_API_TOKENS: 'anna:first,ben:second', TROOP_ADMIN_API
 
 async function answerOf(env: Variables, params: unknown): Promise<unknown> {
   const { config } = await loadConfig({ env })
-  return accessAnswers(() => config).access?.(params)
+  return accessHandlers(() => config).access?.(params)
 }
 
 /** Returns the settings in which two nodes differ. */

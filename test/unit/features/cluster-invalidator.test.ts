@@ -68,7 +68,7 @@ describe('invalidations across the cluster', () => {
     other.invalidator.setPeer(String(all.indexOf(one)), isConnected ? one.connection() : undefined)
   }
 
-  function setCarrier(dataPlane: Node, carrier: Node | undefined): void {
+  function setControlPlane(dataPlane: Node, carrier: Node | undefined): void {
     const former = links.get(dataPlane)
     former?.carrier.invalidator.setDataPlane(former.link, false)
     links.delete(dataPlane)
@@ -92,8 +92,8 @@ describe('invalidations across the cluster', () => {
       [x, a],
       [y, b],
     ] as const) {
-      setCarrier(dataPlane, carrier)
-      dataPlane.invalidator.setCarrier(async (batch, limitMs) => {
+      setControlPlane(dataPlane, carrier)
+      dataPlane.invalidator.setControlPlane(async (batch, limitMs) => {
         const to = links.get(dataPlane)?.carrier
         if (!to) throw new Error('no link')
         return to.receive(() => to.invalidator.receiveFromDataPlane(batch), limitMs)
@@ -219,7 +219,7 @@ describe('invalidations across the cluster', () => {
   it('purge nothing after a reconnection without a gap', async () => {
     await write(a, 1)
     for (const isConnected of [false, true]) setConnected(a, b, isConnected)
-    setCarrier(x, a)
+    setControlPlane(x, a)
     await pass(3000)
     expect(purged()).to.deep.equal([])
   })
@@ -251,17 +251,17 @@ describe('invalidations across the cluster', () => {
 
   it('are sent by a data plane once it has any link again, and purge only that data plane', async () => {
     await write(x, 1)
-    setCarrier(x, undefined)
+    setControlPlane(x, undefined)
     expect((await write(x, 2)).ms).to.equal(0)
-    setCarrier(x, b)
+    setControlPlane(x, b)
     await pass(300)
     expect([all.every(({ hashes }) => hashes.has(2)), purged()]).to.deep.equal([true, [x]])
   })
 
   it('purge all nodes if a data plane without a link has had more than it can keep', async () => {
-    setCarrier(x, undefined)
+    setControlPlane(x, undefined)
     await Promise.all(Array.from({ length: logMax + 1 }, (_, i) => x.invalidator.publish(i)))
-    setCarrier(x, a)
+    setControlPlane(x, a)
     await pass(300)
     expect(purged()).to.deep.equal(all)
   })

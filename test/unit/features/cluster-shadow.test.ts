@@ -41,7 +41,7 @@ class ScriptedNode {
       clock,
       position: () => this.position,
     })
-    this.answer = (params) => shadow.answer(params)
+    this.answer = (params) => shadow.handleCall(params)
   }
 }
 

@@ -65,7 +65,7 @@ describe('a tail of the cluster', () => {
       nodeNames: () => [...nodes.keys()],
       call(name: string, _method: string, params: unknown) {
         const node = nodes.get(name) as FakeNode
-        return node.link(node.watches.answer(params))
+        return node.link(node.watches.handleCall(params))
       },
     }
     return new ClusterTail(cluster, `viewer-${viewers++}`, { filter, node: undefined, onEvent })

@@ -4,8 +4,8 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { Forecast } from '../../../src/features/kong-import/forecast.ts'
 import { convertRow } from '../../../src/features/kong-import/row-conversion.ts'
+import { RuntimeWarnings } from '../../../src/features/kong-import/runtime-warnings.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
 import type { References } from '../../../src/model/references.ts'
 import type { Entity } from '../../../src/model/schema.ts'
@@ -20,9 +20,9 @@ const references: References = {
 }
 const entityOf = (name: string) => model.entities.get(name) as Entity
 
-function newForecast(): Forecast {
+function newForecast(): RuntimeWarnings {
   const config = { 'proxy.upstream_verify': true, vault_env_prefix: '' }
-  return new Forecast({ plugins: [], config, clock: systemClock })
+  return new RuntimeWarnings({ plugins: [], config, clock: systemClock })
 }
 
 async function findingsOf(kind: string, fields: JsonObject): Promise<string[]> {

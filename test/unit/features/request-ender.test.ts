@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { endEverywhere, endRequestsAnswers } from '../../../src/features/end-requests/request-ender.ts'
+import { endEverywhere, endRequestsHandlers } from '../../../src/features/end-requests/request-ender.ts'
 import type { RequestOwner } from '../../../src/reports/ended-requests.ts'
 import type { NodeReply } from '../../../src/reports/node-reports.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -51,7 +51,7 @@ describe('ending requests on all nodes', () => {
   })
 
   it('ends the requests of a node that lacks an earlier change, but does not confirm', async () => {
-    const answers = endRequestsAnswers(
+    const answers = endRequestsHandlers(
       {
         waitForPosition: (position) =>
           position <= 8 ? Promise.resolve() : Promise.reject(new Error('not reached')),

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
-import { TargetMarks } from '../../../src/features/target-health/target-marks.ts'
+import { HealthOverrides } from '../../../src/features/target-health/health-overrides.ts'
 
 describe('the marks of targets', () => {
   it('are collected for a data plane although one node answers with an invalid list', async () => {
@@ -10,14 +10,14 @@ describe('the marks of targets', () => {
       ['edge_data-plane_1', { value: [7] }],
     ])
     const cluster = { members: () => [], ask: async () => replies }
-    expect(await new TargetMarks({} as never).collect(cluster)).to.deep.equal([mark])
+    expect(await new HealthOverrides({} as never).collect(cluster)).to.deep.equal([mark])
   })
 
   it('keep a verdict that has overtaken the list of another node', async () => {
     const mark = { upstream: 'shop', target: 'shop.test:80' }
     const verdicts: boolean[] = []
     const setHealth = (_target: string, _address: string, isHealthy: boolean) => verdicts.push(isHealthy)
-    const marks = new TargetMarks({ settle: async () => {}, find: () => ({ setHealth }) } as never)
+    const marks = new HealthOverrides({ settle: async () => {}, find: () => ({ setHealth }) } as never)
     const [onVerdict] = Object.values(marks.answers) as unknown as [(params: unknown) => unknown]
     await marks.adopt({} as never, systemClock, async () => {
       await onVerdict({ ...mark, isHealthy: true })

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { SharedCache, sharedCacheBuffer } from '../../../../src/base/threads/shared-cache.ts'
 import type { QueryHandlers } from '../../../../src/cluster/cluster-query.ts'
-import { PluginHosts, pluginAnswers } from '../../../../src/features/plugins/plugin-hosts.ts'
+import { PluginHosts, pluginHandlers } from '../../../../src/features/plugins/plugin-hosts.ts'
 import type { AdminHost } from '../../../../src/plugins/api/admin.ts'
 import { purgeAll } from '../../../../src/plugins/shipped/proxy-cache/purges.ts'
 import type { NodeReply } from '../../../../src/reports/node-reports.ts'
@@ -35,7 +35,7 @@ describe('purges of proxy-cache', () => {
         clock,
       })
       const host = hosts.routesOf([]).find(({ plugin }) => plugin === 'proxy-cache')?.host as AdminHost
-      nodes.set(name, { cache, host, answers: pluginAnswers(hosts), isUnreachable: false })
+      nodes.set(name, { cache, host, answers: pluginHandlers(hosts), isUnreachable: false })
       store(name)
     }
   })

@@ -1,5 +1,6 @@
-// Decides whether a shadow run passes: each compared request that reaches a service now must be shown to
-// reach one afterwards, past guards that are no weaker.
+// Decides whether a shadow run (a comparison of live requests with a planned change) passes. Each compared
+// request that reaches a service now must be shown to reach one after the change, through security plugins
+// ("guards") that are no weaker.
 import type { Risk } from '../../admin/declarative/planning/shadow-plan.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import {
@@ -40,7 +41,7 @@ const reasons = {
 
 export type Reason = keyof typeof reasons
 
-export function verdictOf(found: readonly (Reason | false)[]): Pick<ShadowReport, 'outcome' | 'reasons'> {
+export function outcomeOf(found: readonly (Reason | false)[]): Pick<ShadowReport, 'outcome' | 'reasons'> {
   const given = Object.entries(reasons).filter(([code]) => found.includes(code as Reason))
   return {
     outcome: given[0]?.[1].outcome ?? 'passed',
@@ -61,19 +62,19 @@ export function reasonsToStop(
 }
 
 /**
- * Lists the changes that may refuse requests, and that the run could not try.
- * @param rateAt  returns the requests per second that have met a limit, by the id of its row
+ * Lists the changes that may reject requests, and that the run could not test.
+ * @param rateAt  returns the requests per second that were subject to a limit, by the id of its row
  */
-export function findUnjudged(
+export function findUntestedChanges(
   risks: readonly Risk[],
   findings: ShadowFindings,
   plugins: readonly ShippedPlugin[],
   rateAt: (limitId: string) => number,
 ): string[] {
   const { unknown, unjudged = [] } = findings
-  const unasked = plugins.filter(({ name }) => unknown.includes(name))
-  const hidesCallers = unasked.some(({ authenticates }) => authenticates)
-  const isUnjudged = (risk: Risk): boolean => {
+  const pluginsNotRun = plugins.filter(({ name }) => unknown.includes(name))
+  const hidesCallers = pluginsNotRun.some(({ authenticates }) => authenticates)
+  const isUntested = (risk: Risk): boolean => {
     switch (risk.kind) {
       case 'guard':
         if (risk.isForCallers && hidesCallers) return true
@@ -83,14 +84,14 @@ export function findUnjudged(
       case 'limit-of-callers':
         return hidesCallers
       case 'credential':
-        return unasked.some(({ gatewayEntities }) =>
+        return pluginsNotRun.some(({ gatewayEntities }) =>
           gatewayEntities?.some(({ name }) => name === risk.entity),
         )
       case 'untried':
         return true
     }
   }
-  const found = risks.filter(isUnjudged)
+  const found = risks.filter(isUntested)
   const others = unjudged.filter((name) => !found.some((risk) => risk.kind === 'guard' && risk.name === name))
   return [
     ...found.map(({ kind, label }) =>

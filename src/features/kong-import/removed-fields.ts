@@ -9,9 +9,9 @@ const message = "not imported; the plugin's schema.lua does not define this fiel
 
 /**
  * Drops the unknown fields in the `config` of a Lua plugin, whose schema both gateways read. An unknown field
- * of a shipped plugin may be a restriction of another edition of Kong, so it must stop the import.
+ * of a built-in plugin may be a restriction of another edition of Kong, so it must stop the import.
  */
-export function withoutFormerFields(shape: Shape, { input, warnings: earlier }: ReducedInput): ReducedInput {
+export function withoutRemovedFields(shape: Shape, { input, warnings: earlier }: ReducedInput): ReducedInput {
   const warnings = [...earlier]
   const reduce = (field: Field | undefined, value: Json, path: Warning['path']): Json => {
     if (!field) return value

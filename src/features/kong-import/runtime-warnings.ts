@@ -1,6 +1,6 @@
-// Finds the problems that valid rows will have once a node serves them. They are warnings and stop no import,
-// since they depend on the node's variables, on the certificates of services, or on the code that a request
-// reaches.
+// Finds the problems that valid rows will have once a node serves them. They are warnings and do not stop an
+// import, since they depend on the node's variables, on the certificates of services, or on the code that a
+// request reaches.
 import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import { describeExpiry } from '../../base/net/certificate.ts'
@@ -15,7 +15,7 @@ import type { Config } from '../../settings/config.ts'
 import { type RowCheck, rowChecks } from '../problems/row-checks.ts'
 import { type DifferenceOptions, findDifferences } from './entity-differences.ts'
 
-export interface ForecastOptions {
+export interface RuntimeWarningsOptions {
   readonly plugins: readonly ShippedPlugin[]
   readonly config: Pick<Config, 'proxy.upstream_verify' | 'vault_env_prefix'> &
     Partial<Pick<Config, 'vault_fs_prefix'>>
@@ -25,31 +25,35 @@ export interface ForecastOptions {
 /** Entities share a line, so that they do not push other warnings out of the output at startup. */
 const namesPerLine = 20
 
-/** For each difference. The rest is counted, since the plugins of consumers can be millions. */
+/**
+ * The most entities listed for each difference. The rest is only counted, since there can be millions of
+ * consumer plugins.
+ */
 const namesMax = 1000
 
-export class Forecast {
-  readonly #options: ForecastOptions
+export class RuntimeWarnings {
+  readonly #options: RuntimeWarningsOptions
   readonly #checks: ReadonlyMap<string, RowCheck>
   readonly #vaults: Vaults
   readonly #pluginsInUse = new Set<unknown>()
-  readonly #node: DifferenceOptions
+  readonly #differenceOptions: DifferenceOptions
   readonly #differences = new Map<string, { kind: string; text: string; names: string[]; count: number }>()
 
-  constructor(options: ForecastOptions, files?: VaultFiles) {
+  constructor(options: RuntimeWarningsOptions, files?: VaultFiles) {
     this.#options = options
     this.#checks = new Map(rowChecks(options.plugins).map((check) => [check.entity, check]))
     this.#vaults = new Vaults(() => ({ envPrefix: options.config.vault_env_prefix, files }))
     const customPlugins = new Set(options.plugins.filter(({ isLua }) => isLua).map(({ name }) => name))
-    this.#node = { verifiesTls: options.config['proxy.upstream_verify'], customPlugins }
+    this.#differenceOptions = { verifiesTls: options.config['proxy.upstream_verify'], customPlugins }
   }
 
-  /** Takes note of a stored row, and returns its warnings. Vaults must come before other rows. */
+  /** Records a stored row, and returns its warnings. Vaults must come before other rows. */
   add(entity: Entity, row: Row): string[] {
     if (row.enabled === false) return []
     if (entity.name === 'vaults') this.#vaults.insert(row)
     if (entity.name === 'plugins') this.#pluginsInUse.add(row.name)
-    for (const text of findDifferences(entity.name, row, this.#node)) this.#addDifference(entity, row, text)
+    for (const text of findDifferences(entity.name, row, this.#differenceOptions))
+      this.#addDifference(entity, row, text)
     const problems = this.#findProblems(entity, row)
     const placeholders = findPlaceholderSecrets(entity, row)
       .map(({ path }) => path.join('.'))
@@ -65,7 +69,7 @@ export class Forecast {
   /** Returns the warnings that concern several rows. Call it after the last row. */
   async summarize(): Promise<string[]> {
     const plugins = routePlugins(this.#options.plugins).filter(({ name }) => this.#pluginsInUse.has(name))
-    return (await Promise.all(plugins.map(warnOfLua))).flat()
+    return (await Promise.all(plugins.map(findLuaWarnings))).flat()
   }
 
   /** Returns the entities that will behave differently than in Kong. Call it after the last row. */
@@ -77,7 +81,10 @@ export class Forecast {
     }
   }
 
-  /** Runs the checks of `troop status`. They get no stream routes, since the model has warned of these. */
+  /**
+   * Runs the checks of `troop status`. They get no stream routes, since the model has already warned about
+   * those.
+   */
   #findProblems(entity: Entity, row: Row): { field: string | null; reason: string }[] {
     return (this.#checks.get(entity.name)?.find(row, this.#vaults, []) ?? []).flatMap((finding) => {
       const reason =
@@ -96,7 +103,7 @@ export class Forecast {
   }
 }
 
-async function warnOfLua({ name, luaFolder }: ShippedPlugin): Promise<string[]> {
+async function findLuaWarnings({ name, luaFolder }: ShippedPlugin): Promise<string[]> {
   if (luaFolder === undefined) return []
   return (await checkLuaPlugin(luaFolder)).findings.map(
     ({ file, line, message }) =>
