@@ -1,6 +1,6 @@
 import { extname } from 'node:path'
 import { Flags } from '@oclif/core'
-import { askAdmin, namedAdmin } from '../src/cli/admin-client.ts'
+import { adminAtUrl, callAdmin } from '../src/cli/admin-client.ts'
 import { devScreen } from '../src/cli/dev-screen.ts'
 import { readKeys } from '../src/cli/keyboard.ts'
 import { writeSharedPair } from '../src/cli/shared-pair.ts'
@@ -32,7 +32,7 @@ export class Dev extends TroopCommand {
       keys: stdin.isTTY && stdout.isTTY ? (onKey) => readKeys(stdin, onKey) : undefined,
       env: process.env,
       writeSharedPair,
-      askAdmin: (url, path, question) => askAdmin(namedAdmin(url), path, question),
+      callAdmin: (url, path, question) => callAdmin(adminAtUrl(url), path, question),
       troop: isCheckout ? 'npm run -s troop --' : 'troop',
       directory: isCheckout ? this.config.root : undefined,
     })

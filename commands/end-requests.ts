@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core'
 import { shortNodeName } from '../src/base/node-name.ts'
-import { askAdmin } from '../src/cli/admin-client.ts'
+import { callAdmin } from '../src/cli/admin-client.ts'
 import { laggingExitCode } from '../src/cli/config/applying-command.ts'
 import { Printer } from '../src/cli/printer.ts'
 import { timeoutFlag } from '../src/cli/timeout-flag.ts'
@@ -34,7 +34,7 @@ export class EndRequests extends TroopCommand {
     const { args, flags } = await this.parse(EndRequests)
     const timeout_ms = Math.min(Math.max(flags.timeout, endTimeoutsMs.min), endTimeoutsMs.max)
     const body = { [args.kind]: args.name, timeout_ms }
-    const reply = await askAdmin(await this.findAdmin(flags), '/end-requests', { body })
+    const reply = await callAdmin(await this.findAdmin(flags), '/end-requests', { body })
     const report = endedReport.parse(reply.body)
     if (report.lagging.length > 0) process.exitCode = laggingExitCode
     if (flags.json) this.printJson({ ...report, errors: [] })

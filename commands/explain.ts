@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { systemClock } from '../src/base/clock.ts'
-import { type AdminAccess, adminOf, namedAdmin, postToAdmin } from '../src/cli/admin-client.ts'
+import { type AdminAccess, adminAtUrl, localAdminOf, postToAdmin } from '../src/cli/admin-client.ts'
 import { explainArguments } from '../src/cli/curl.ts'
 import { QuestionInvalid } from '../src/cli/errors.ts'
 import { explanationLines } from '../src/cli/explain-report.ts'
@@ -75,7 +75,7 @@ export class Explain extends TroopCommand {
     const { told, admin } = flags.admin
       ? {
           told: requestExplanation.parse(await postToAdmin(flags.admin, '/explain', question)),
-          admin: namedAdmin(flags.admin),
+          admin: adminAtUrl(flags.admin),
         }
       : await this.#askNode(flags.config, question)
     if (flags['exit-code'] && told.outcome !== 'served') process.exitCode = notServedCode
@@ -94,7 +94,7 @@ export class Explain extends TroopCommand {
     const loaded = await loadForRunningNode({ path })
     const node = await this.findAnyNode(loaded)
     const told = await node.withConnection((client) => client.explain(question))
-    return { told, admin: await adminOf(node, loaded.config).catch(() => undefined) }
+    return { told, admin: await localAdminOf(node, loaded.config).catch(() => undefined) }
   }
 }
 

@@ -1,14 +1,14 @@
 import { Args } from '@oclif/core'
-import { askAdmin, withQuery } from '../src/cli/admin-client.ts'
+import { callAdmin, withQuery } from '../src/cli/admin-client.ts'
 import { AdminCommand, adminFlags } from '../src/cli/admin-command.ts'
 import { RequestUnknown } from '../src/cli/errors.ts'
 import { filterFlags, filterQuery } from '../src/cli/requests/filter-flags.ts'
 import {
-  cutNotice,
   failureTable,
-  inOrderOfEnd,
   nodeCell,
   recordLines,
+  sortByEndTime,
+  truncationNotice,
 } from '../src/cli/requests/request-lines.ts'
 import { widthOf } from '../src/cli/wrap.ts'
 import type { RejectionList } from '../src/reports/cluster-activity.ts'
@@ -39,20 +39,20 @@ export class Failures extends AdminCommand {
     const { id } = args
     const status = flags.status ?? (id === undefined && !flags.invalid ? '5xx' : undefined)
     const path = withQuery('/cluster/refusals', { service_errors: true, ...filterQuery(flags), status, id })
-    const { body } = await askAdmin(await this.findAdmin(flags), path, { sinceVersion: recordsVersion })
+    const { body } = await callAdmin(await this.findAdmin(flags), path, { sinceVersion: recordsVersion })
     const { data, unanswered } = body as RejectionList
     const [first, ...others] = data
     const missing =
       unanswered.length > 0 ? `No response from ${unanswered.map(nodeCell).join(', ')}.` : undefined
     if (id !== undefined && !first) throw new RequestUnknown(id, missing)
-    const requests = inOrderOfEnd(data)
+    const requests = sortByEndTime(data)
     if (flags.json) return this.printJson({ requests, unanswered, errors: [] })
     const { paint } = this.output
     if (!first) this.output.plain(noneFound(flags.status, flags.invalid))
     else if (id !== undefined && others.length === 0)
       this.printLines(recordLines(first, paint, widthOf(process.stdout)))
     else this.printLines(failureTable(requests, paint))
-    for (const notice of [cutNotice(data), missing]) if (notice) this.printer.line('warn', notice)
+    for (const notice of [truncationNotice(data), missing]) if (notice) this.printer.line('warn', notice)
   }
 }
 

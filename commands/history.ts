@@ -1,6 +1,6 @@
 import { Args, Errors, Flags } from '@oclif/core'
 import { systemClock } from '../src/base/clock.ts'
-import { type AdminAccess, askAdmin, withQuery } from '../src/cli/admin-client.ts'
+import { type AdminAccess, callAdmin, withQuery } from '../src/cli/admin-client.ts'
 import { historyLines } from '../src/cli/config/history-list.ts'
 import { momentFlag } from '../src/cli/config/moment.ts'
 import { Printer } from '../src/cli/printer.ts'
@@ -114,5 +114,5 @@ async function readChange(admin: AdminAccess, query: Query): Promise<HistoryPage
 }
 
 async function readPage(admin: AdminAccess, query: Query): Promise<HistoryPage> {
-  return historyPage.parse((await askAdmin(admin, withQuery('/history', query))).body)
+  return historyPage.parse((await callAdmin(admin, withQuery('/history', query))).body)
 }

@@ -102,8 +102,8 @@ export class Overview extends TroopCommand {
         ...hintLines([['troop status', 'check whether it is up to date'], explain, help]),
       ])
     }
-    const { sentence, others, hasWarnings } = agreementOf(cluster.members)
-    this.printer.line(others.length > 0 ? 'error' : hasWarnings ? 'warn' : 'ok', sentence)
+    const { summary, laggingOrFailed: others, hasWarnings } = agreementOf(cluster.members)
+    this.printer.line(others.length > 0 ? 'error' : hasWarnings ? 'warn' : 'ok', summary)
     const remedy: Hint[] =
       others.length > 0 ? [['troop cluster members', 'see details and how to fix it']] : []
     this.printLines(['', ...hintLines([...remedy, explain, help])])

@@ -15,6 +15,6 @@ export class Quit extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(Quit)
     const node = await this.findNode(await this.loadNodeSettings(flags.config))
-    await this.endNode(node, 'quit', flags.timeout)
+    await this.stopNode(node, 'quit', flags.timeout)
   }
 }

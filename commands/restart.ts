@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { inlineFiles, readFiles } from '../src/admin/declarative/reading/input-files.ts'
-import { printErrors, withRemedy } from '../src/cli/config/error-list.ts'
+import { printErrors, withSkipUnknownHint } from '../src/cli/config/error-list.ts'
 import { readGateway } from '../src/cli/config/read-gateway.ts'
 import { becomeNodeUser } from '../src/cli/node-user.ts'
 import { timeoutFlag } from '../src/cli/timeout-flag.ts'
@@ -43,12 +43,12 @@ export class Restart extends TroopCommand {
       if (status?.foreground) this.printer.line('warn', foregroundWarning)
     }
     await this.warnRoot(loaded)
-    if (node && flags.graceful) await this.endNode(node, 'quit', quitTimeoutMs)
-    else if (node) await this.endNode(node, 'stop', stopTimeoutMs)
+    if (node && flags.graceful) await this.stopNode(node, 'quit', quitTimeoutMs)
+    else if (node) await this.stopNode(node, 'stop', stopTimeoutMs)
     try {
       await this.launchNode(loaded, flags.timeout)
     } catch (error) {
-      await this.refuseStart(error, loaded)
+      await this.reportFailedStart(error, loaded)
     }
   }
 
@@ -82,7 +82,7 @@ export class Restart extends TroopCommand {
     process.exitCode = 1
     printErrors(
       this.printer,
-      refused.map(withRemedy),
+      refused.map(withSkipUnknownHint),
       appliedNames(loaded.config).join(' and '),
       'Not restarted: ',
     )

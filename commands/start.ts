@@ -60,7 +60,7 @@ export class Start extends TroopCommand {
     } catch (error) {
       // An interrupted start is no failure.
       if (codeOf(error) === 'start-interrupted') this.printError(error)
-      else await this.refuseStart(error, loaded)
+      else await this.reportFailedStart(error, loaded)
     }
   }
 

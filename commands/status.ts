@@ -1,5 +1,5 @@
 import { codeOf, describeError } from '../src/base/errors.ts'
-import { describeCopy, describeDatastore, describeFreshness } from '../src/cli/copy-words.ts'
+import { describeCopy, describeDatastore, describeFreshness } from '../src/cli/copy-descriptions.ts'
 import { sponsorDetails, statusReport, viewNode } from '../src/cli/node-report.ts'
 import { isTerminal } from '../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'

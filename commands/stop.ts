@@ -12,6 +12,6 @@ export class Stop extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(Stop)
     const node = await this.findNode(await this.loadNodeSettings(flags.config))
-    await this.endNode(node, 'stop', flags.timeout)
+    await this.stopNode(node, 'stop', flags.timeout)
   }
 }

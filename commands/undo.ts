@@ -5,17 +5,17 @@ import {
   ApplyingCommand,
   type ApplyOptions,
   applyFlags,
-  askReport,
+  requestReport,
 } from '../src/cli/config/applying-command.ts'
-import { agreementTo, agreementToOpenings } from '../src/cli/config/confirmation.ts'
+import { confirmOpenings, confirmOperation } from '../src/cli/config/confirmation.ts'
 import { momentFlag } from '../src/cli/config/moment.ts'
 import {
+  formatUndoSelection,
   matchedLines,
   openingLines,
-  parseUndone,
+  parseUndoSelection,
   undoneLines,
-  wordsOfUndone,
-} from '../src/cli/config/undo-words.ts'
+} from '../src/cli/config/undo-text.ts'
 import { showCustomStringsFlag } from '../src/cli/troop-command.ts'
 import type { ReportedError } from '../src/reports/configuration-change.ts'
 import { nameOfRange, type UndoReport, type UndoRequest, undoReport } from '../src/reports/undo.ts'
@@ -67,15 +67,15 @@ export class Undo extends ApplyingCommand {
   override async run(): Promise<void> {
     this.printsJsonErrors = this.argv.includes('--json')
     const { args, flags } = await this.parse(Undo)
-    const undone = parseUndone(args.change, args.name, flags)
+    const undone = parseUndoSelection(args.change, args.name, flags)
     const admin = await this.findAdmin(flags)
     const request = { ...undone, message: flags.message, show_secrets: flags['show-secrets'] }
-    const plan = await askReport(admin, '/config/undo/plan', request, 'Planning', undoReport)
-    if (plan.outcome === 'refused') return this.end(plan, 'the undo', flags)
+    const plan = await requestReport(admin, '/config/undo/plan', request, 'Planning', undoReport)
+    if (plan.outcome === 'refused') return this.finish(plan, 'the undo', flags)
     if (!flags.json) this.#printUndo(plan, flags.by)
     if (flags['dry-run']) return this.endDryRun(plan, subjectOf(plan), flags)
     const refusal = await agreement(plan, flags)
-    if (refusal) return this.end({ ...plan, outcome: 'refused', errors: [refusal] }, 'the undo', flags)
+    if (refusal) return this.finish({ ...plan, outcome: 'refused', errors: [refusal] }, 'the undo', flags)
     await this.#undo(admin, plannedChanges(undone, plan), plan, flags)
   }
 
@@ -98,11 +98,11 @@ export class Undo extends ApplyingCommand {
       timeout_ms: flags.timeout,
       show_secrets: flags['show-secrets'],
     }
-    this.retry = `Run ${this.undoCommand(wordsOfUndone(undone), flags)}. It changes nothing if the undo was saved.`
+    this.retry = `Run ${this.undoCommand(formatUndoSelection(undone), flags)}. It changes nothing if the undo was saved.`
     const startedAt = systemClock.monotonic()
-    const report = await askReport(admin, '/config/undo', request, 'Undoing', undoReport)
+    const report = await requestReport(admin, '/config/undo', request, 'Undoing', undoReport)
     const subject = report.outcome === 'refused' ? 'the undo' : subjectOf(plan)
-    this.end(report, subject, flags, Math.round(systemClock.monotonic() - startedAt))
+    this.finish(report, subject, flags, Math.round(systemClock.monotonic() - startedAt))
   }
 }
 
@@ -130,6 +130,6 @@ function subjectOf(plan: UndoReport): string {
 /** Returns why the undo may not happen. One question covers the openings and the deletes. */
 async function agreement(plan: UndoReport, flags: UndoOptions): Promise<ReportedError | undefined> {
   const mayAsk = !flags.yes && !flags.json
-  if (plan.openings.length > 0 && !flags['allow-opening']) return agreementToOpenings(plan, mayAsk)
-  return plan.delete > 0 && !flags.yes ? agreementTo(plan, 'delete', mayAsk) : undefined
+  if (plan.openings.length > 0 && !flags['allow-opening']) return confirmOpenings(plan, mayAsk)
+  return plan.delete > 0 && !flags.yes ? confirmOperation(plan, 'delete', mayAsk) : undefined
 }

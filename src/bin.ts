@@ -102,8 +102,8 @@ async function main(argv: readonly string[]): Promise<number> {
 
 /** Returns a "Did you mean" suggestion for a mistyped command, or an empty string. */
 async function suggest({ commandIDs }: Config, word: string, topic: string): Promise<string> {
-  const { meantCommands, questionAbout } = await import('./cli/suggestions.ts')
-  return questionAbout(meantCommands(word, topic, commandIDs))
+  const { suggestCommands, didYouMean } = await import('./cli/suggestions.ts')
+  return didYouMean(suggestCommands(word, topic, commandIDs))
 }
 
 /** From commands/index.ts; oclif plugins are not supported. */

@@ -1,5 +1,5 @@
 import { shortNames } from '../../src/base/node-name.ts'
-import { brokenLinks, brokenSentences, reachLines } from '../../src/cli/cluster/reach-matrix.ts'
+import { brokenLinkMessages, brokenLinks, reachLines } from '../../src/cli/cluster/reach-matrix.ts'
 import { isTerminal } from '../../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
@@ -22,7 +22,7 @@ export class ClusterReachability extends TroopCommand {
     this.printLines(reachLines(reaches, this.output.paint))
     // Scripts read one line with the whole names for each link.
     const lines = isTerminal(process.stdout)
-      ? brokenSentences(broken, shortNames(reaches))
+      ? brokenLinkMessages(broken, shortNames(reaches))
       : broken.map(({ from, to, why }) => `${from} does not reach ${to}: ${why}`)
     for (const line of lines) this.printer.line('error', line)
     if (broken.length === 0) this.printer.line('ok', 'Every node reaches every other one')

@@ -1,7 +1,7 @@
 import { systemClock } from '../../src/base/clock.ts'
 import { compareCaches } from '../../src/cli/cluster/cache-reports.ts'
-import { compareCopies } from '../../src/cli/cluster/copy-verdicts.ts'
-import { describeVerifyReport, isConsistent, withCopyVerdict } from '../../src/cli/cluster/verify-report.ts'
+import { compareCopies } from '../../src/cli/cluster/copy-results.ts'
+import { describeVerifyReport, isConsistent, withCopyResult } from '../../src/cli/cluster/verify-report.ts'
 import { isTerminal, Printer } from '../../src/cli/printer.ts'
 import { Progress } from '../../src/cli/progress.ts'
 import { timeoutFlag } from '../../src/cli/timeout-flag.ts'
@@ -33,7 +33,7 @@ export class ClusterVerify extends TroopCommand {
       const verdictOf = await compareWithProgress(client, flags.timeout)
       const reports = [...(await compareCaches(client.verify, flags.timeout))]
       return Object.fromEntries(
-        reports.map(([name, report]) => [name, withCopyVerdict(report, verdictOf(name))]),
+        reports.map(([name, report]) => [name, withCopyResult(report, verdictOf(name))]),
       )
     })
     process.exitCode = Object.values(audits).every(isConsistent) ? 0 : 1

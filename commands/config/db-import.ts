@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core'
 import { contentsOf, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
-import { printErrors, printFaults } from '../../src/cli/config/error-list.ts'
+import { printErrorLines, printErrors } from '../../src/cli/config/error-list.ts'
 import { DatastoreCommand } from '../../src/cli/kong/datastore-command.ts'
 import { configurationRequest } from '../../src/reports/configuration-change.ts'
 
@@ -23,7 +23,7 @@ export class ConfigDbImport extends DatastoreCommand {
         'kong config db_import',
       )
     })
-    printFaults(this.printer, report.warnings)
+    printErrorLines(this.printer, report.warnings)
     if (report.errors.length === 0) {
       this.printer.line('ok', `Imported: ${report.create} created, ${report.update} updated`)
       return

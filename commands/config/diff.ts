@@ -3,11 +3,11 @@ import { FileMissing } from '../../src/admin/declarative/errors.ts'
 import { contentsOf, describeFiles, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { splitList } from '../../src/base/list.ts'
-import { type AdminAccess, askAdmin, failureOf, withQuery } from '../../src/cli/admin-client.ts'
+import { type AdminAccess, callAdmin, failureOf, withQuery } from '../../src/cli/admin-client.ts'
 import { planLines } from '../../src/cli/config/change-list.ts'
-import { printErrors, printFaults, withRemedy } from '../../src/cli/config/error-list.ts'
+import { printErrorLines, printErrors, withSkipUnknownHint } from '../../src/cli/config/error-list.ts'
 import { momentForms, parseMoment, requireHistory } from '../../src/cli/config/moment.ts'
-import { maskedForOlder } from '../../src/cli/config/older-plans.ts'
+import { maskForOlderNodes } from '../../src/cli/config/older-plans.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import {
   adminFlag,
@@ -96,8 +96,8 @@ export class ConfigDiff extends TroopCommand {
 
   #print(difference: Difference, second: string): void {
     const { from, changes, errors, warnings } = difference
-    printFaults(this.printer, warnings)
-    if (errors.length > 0) printErrors(this.printer, errors.map(withRemedy), second)
+    printErrorLines(this.printer, warnings)
+    if (errors.length > 0) printErrors(this.printer, errors.map(withSkipUnknownHint), second)
     else if (changes.length === 0) this.output.plain(`No difference between change ${from} and ${second}.`)
     else {
       const sum = `From change ${from} to ${second}: ${countsOf(difference)}.`
@@ -129,7 +129,7 @@ async function compareMoments(
   admin: AdminAccess,
   query: Readonly<Record<string, unknown>>,
 ): Promise<Difference> {
-  const { body } = await askAdmin(admin, withQuery('/config/diff', query))
+  const { body } = await callAdmin(admin, withQuery('/config/diff', query))
   return { ...configurationDifference.parse(body), errors: [], warnings: [] }
 }
 
@@ -140,14 +140,14 @@ async function compareFiles(
   at: Moment | undefined,
 ): Promise<Difference> {
   if (at !== undefined) await requireHistory(admin)
-  const reply = await askAdmin(admin, '/config/plan', {
+  const reply = await callAdmin(admin, '/config/plan', {
     body: { ...request, prune: true, at },
     accepts: [400],
   })
   const { data: plan } = configurationReport.safeParse(reply.body)
   if (!plan) throw failureOf(admin.url, reply)
   const { position: from, create, update, errors, warnings } = plan
-  const changes = maskedForOlder(plan.changes, reply.headers, request)
+  const changes = maskForOlderNodes(plan.changes, reply.headers, request)
   return { from, to: null, create, update, delete: plan.delete, changes, errors, warnings }
 }
 

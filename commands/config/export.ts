@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path'
 import { Flags } from '@oclif/core'
 import type { WriteText } from '../../src/admin/declarative/export/export.ts'
 import { type AdminAccess, withQuery } from '../../src/cli/admin-client.ts'
-import { printFaults } from '../../src/cli/config/error-list.ts'
+import { printErrorLines } from '../../src/cli/config/error-list.ts'
 import { downloadExport } from '../../src/cli/config/export-download.ts'
 import { momentFlag, requireHistory } from '../../src/cli/config/moment.ts'
 import { outputFlag, writeExport } from '../../src/cli/config/output-file.ts'
@@ -77,7 +77,7 @@ export class ConfigExport extends TroopCommand {
       isMasked ||= /^_secrets_masked:/m.test(text)
       await write(text)
     })
-    printFaults(this.printer, warnings)
+    printErrorLines(this.printer, warnings)
     const position = headers.get('X-Troop-Copy-Position')
     if (position !== null)
       this.printer.line(

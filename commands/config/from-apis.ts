@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core'
-import { askAdmin } from '../../src/cli/admin-client.ts'
+import { callAdmin } from '../../src/cli/admin-client.ts'
 import { ApplyingCommand, applyFlags } from '../../src/cli/config/applying-command.ts'
 import { hasEntities, outputFlag, writeConfig } from '../../src/cli/config/output-file.ts'
 import { showSecretsFlag } from '../../src/cli/troop-command.ts'
@@ -22,13 +22,13 @@ export class ConfigFromApis extends ApplyingCommand {
     ...applyFlags,
   }
   /** Someone may have made a service of that name. */
-  protected override readonly asksAbout = ['update', 'delete'] as const
+  protected override readonly confirmedOperations = ['update', 'delete'] as const
 
   override async run(): Promise<void> {
     this.printsJsonErrors = this.argv.includes('--json')
     const { flags } = await this.parse(ConfigFromApis)
     const admin = await this.findAdmin(flags)
-    const { config, notes } = (await askAdmin(admin, '/config/from-apis')).body as {
+    const { config, notes } = (await callAdmin(admin, '/config/from-apis')).body as {
       readonly config: string
       readonly notes: readonly ReportedError[]
     }

@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { contentsOf, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
-import { printErrors, printFaults } from '../../src/cli/config/error-list.ts'
+import { printErrorLines, printErrors } from '../../src/cli/config/error-list.ts'
 import { configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import { configurationRequest } from '../../src/reports/configuration-change.ts'
 
@@ -39,10 +39,10 @@ export class ConfigImport extends TroopCommand {
       const active = keyId && (await sealing.read()).activation.key_id
       if (active !== keyId)
         this.printer.line('warn', `The copy used the key ${keyId}, but this database has ${active ?? 'none'}`)
-      await schema.foundCluster()
+      await schema.initializeCluster()
       return (await schema.configuration()).import(request, 'troop config import', flags.force)
     })
-    printFaults(this.printer, report.warnings)
+    printErrorLines(this.printer, report.warnings)
     if (report.errors.length === 0) {
       this.printer.line('ok', `Imported: ${report.create} created, ${report.update} updated`)
       return

@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core'
 import type { GatewayFiles } from '../../src/admin/declarative/declarative.ts'
 import type { FileFault } from '../../src/admin/declarative/errors.ts'
 import { describeFiles, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
-import { printErrors, printFaults } from '../../src/cli/config/error-list.ts'
+import { printErrorLines, printErrors } from '../../src/cli/config/error-list.ts'
 import { filesArgument } from '../../src/cli/config/input-files.ts'
 import { readGateway } from '../../src/cli/config/read-gateway.ts'
 import { Printer } from '../../src/cli/printer.ts'
@@ -45,7 +45,7 @@ export class ConfigValidate extends TroopCommand {
     }
     const subject = describeFiles(files)
     if (errors.length > 0) return printErrors(this.printer, errors, subject)
-    printFaults(this.printer, warnings)
+    printErrorLines(this.printer, warnings)
     const total = counts.map(([kind, count]) => `${count} ${nameOf(kind, count)}`).join(', ') || 'no entities'
     const verb = files.length === 1 ? 'is' : 'are'
     if (warnings.length === 0) this.output.plain(`${subject} ${verb} valid: ${total}.`)

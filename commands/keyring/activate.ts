@@ -4,10 +4,10 @@ import { codeOf, TroopError } from '../../src/base/errors.ts'
 import { SealingKey } from '../../src/base/keyring.ts'
 import type { AdminAccess } from '../../src/cli/admin-client.ts'
 import { adminFlags } from '../../src/cli/admin-command.ts'
-import { agreement } from '../../src/cli/config/confirmation.ts'
+import { promptForConfirmation } from '../../src/cli/config/confirmation.ts'
 import { type ActivationResult, activate } from '../../src/cli/keyring/activation.ts'
 import { KeyringCommand } from '../../src/cli/keyring/keyring-command.ts'
-import { nodesWithout, planLines, remainderLines } from '../../src/cli/keyring/keyring-words.ts'
+import { nodesWithout, planLines, remainderLines } from '../../src/cli/keyring/keyring-messages.ts'
 import { isTerminal } from '../../src/cli/printer.ts'
 import { Progress } from '../../src/cli/progress.ts'
 import { timeoutFlag } from '../../src/cli/timeout-flag.ts'
@@ -50,7 +50,7 @@ export class KeyringActivate extends KeyringCommand {
     for (const line of planLines(before, id)) this.printer.plain(line)
     if (!flags.yes) await requireAgreement(id, !flags.json)
     const { delivery, ...result } = await this.#activate(admin, before, id, flags.timeout)
-    this.takeDelivery(delivery)
+    this.checkDelivery(delivery)
     const remainder = remainderLines(before.active, id, result)
     if (flags.json) {
       this.printJson({ outcome: 'saved', active: id, ...result, ...delivery, errors: [] })
@@ -135,11 +135,15 @@ function requirePossible(report: KeyringReport, id: string | null): void {
 }
 
 async function requireAgreement(id: string | null, mayAsk: boolean): Promise<void> {
-  const refusal = await agreement(id === null ? 'Disable the keyring?' : `Activate ${id}?`, mayAsk, {
-    code: 'no-answer',
-    message: 'an activation requires confirmation, but prompting is not possible here',
-    hint: 'run it with --yes',
-  })
+  const refusal = await promptForConfirmation(
+    id === null ? 'Disable the keyring?' : `Activate ${id}?`,
+    mayAsk,
+    {
+      code: 'no-answer',
+      message: 'an activation requires confirmation, but prompting is not possible here',
+      hint: 'run it with --yes',
+    },
+  )
   if (refusal)
     throw new TroopError(refusal.code, `nothing was changed: ${refusal.message}`, {
       hint: refusal.hint ?? undefined,

@@ -1,6 +1,6 @@
 import { adminFlags } from '../../src/cli/admin-command.ts'
 import { KeyringCommand } from '../../src/cli/keyring/keyring-command.ts'
-import { keyLines } from '../../src/cli/keyring/keyring-words.ts'
+import { keyLines } from '../../src/cli/keyring/keyring-messages.ts'
 
 export class KeyringList extends KeyringCommand {
   static override summary = 'List key IDs and any nodes that are missing a key'

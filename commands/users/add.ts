@@ -38,10 +38,10 @@ export class UsersAdd extends UsersCommand {
     const { name } = args
     const body = { name, roles: [flags.role], ttl: flags.ttl, comment: flags.comment }
     const admin = await this.findAdmin(flags)
-    const reply = await this.askUsers(admin, '', { body, accepts: [409] })
+    const reply = await this.callUsersApi(admin, '', { body, accepts: [409] })
     if (reply.status !== 201) throw isNameTaken(reply) ? userExists(name) : failureOf(admin.url, reply)
     const user = reply.body as CreatedUser
-    const delivery = this.takeDelivery(deliveryOf(reply))
+    const delivery = this.checkDelivery(deliveryOf(reply))
     if (flags.json) return this.printJson({ ...user, ...delivery, errors: [] })
     const place = `${delivery.applied} of ${delivery.nodes} nodes`
     this.printer.plain(`Added ${name} as ${flags.role}, on ${place}. The token is shown only now.`)

@@ -34,7 +34,7 @@ export class UsersList extends UsersCommand {
     const users: User[] = []
     let offset: string | undefined
     do {
-      const { body } = await this.askUsers(admin, withQuery('', { size: sizeMax, offset }))
+      const { body } = await this.callUsersApi(admin, withQuery('', { size: sizeMax, offset }))
       const page = body as { readonly data: readonly User[]; readonly offset?: string }
       users.push(...page.data)
       offset = page.offset

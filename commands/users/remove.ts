@@ -15,14 +15,14 @@ export class UsersRemove extends UsersCommand {
     const { args, flags } = await this.parse(UsersRemove)
     const { name } = args
     const admin = await this.findAdmin(flags)
-    const reply = await this.askUsers(admin, `/${encodeURIComponent(name)}`, { method: 'DELETE' })
+    const reply = await this.callUsersApi(admin, `/${encodeURIComponent(name)}`, { method: 'DELETE' })
     if (reply.status === 404)
       throw new TroopError('user-unknown', `there is no user ${name}`, {
         hint:
           '"troop users list" shows the names. To remove a token defined in the settings, edit the ' +
           'settings of each node',
       })
-    const delivery = this.takeDelivery(deliveryOf(reply))
+    const delivery = this.checkDelivery(deliveryOf(reply))
     if (flags.json) return this.printJson({ name, ...delivery, errors: [] })
     this.output.plain(`Removed ${name}. ${delivery.applied} of ${delivery.nodes} nodes refuse the token.`)
     this.printLagging(

@@ -1,4 +1,4 @@
-// Asks an Admin API: the one that `--admin` names, or that of this machine's node.
+// A client for an Admin API: either the one given with `--admin`, or that of the node on this machine.
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { parseAdminToken } from '../base/admin-token.ts'
 import type { Clock } from '../base/clock.ts'
@@ -29,7 +29,7 @@ export interface AdminCall {
   /** Statuses besides 2xx for which the caller reads the body. */
   readonly accepts?: readonly number[]
   readonly signal?: AbortSignal
-  /** The first version that knows the question. The refusal of an older node says nothing of its cause. */
+  /** The first version that supports this request. An older node rejects it without explaining why. */
   readonly sinceVersion?: string
 }
 
@@ -39,8 +39,11 @@ export interface Reply {
   readonly body: unknown
 }
 
-/** With the token of TROOP_ADMIN_TOKEN. That of a node's own settings never leaves its machine. */
-export function namedAdmin(given: string): AdminAccess {
+/**
+ * Returns access to the Admin API at a given URL, with the token in TROOP_ADMIN_TOKEN. The token in a node's
+ * own settings is not used, so that it never leaves its machine.
+ */
+export function adminAtUrl(given: string): AdminAccess {
   const url = /^https?:/i.test(given) ? given : `http://${given}`
   // This also removes the BOM of a file.
   const token = process.env.TROOP_ADMIN_TOKEN?.trim()
@@ -50,7 +53,10 @@ export function namedAdmin(given: string): AdminAccess {
   return { url: url.replace(/\/$/, ''), token, tokenHint: hintForVariable(token) }
 }
 
-/** The name is not cut off for the user, since a token can have a colon of its own. */
+/**
+ * Returns the hint for a 401. A `name:` prefix is not removed automatically, since a token can itself contain
+ * a colon.
+ */
 function hintForVariable(token: string | undefined): string {
   if (!token) return 'set TROOP_ADMIN_TOKEN to a token'
   return parseAdminToken(token).name === undefined
@@ -59,7 +65,7 @@ function hintForVariable(token: string | undefined): string {
 }
 
 /** @throws {AdminFailed} if the node has no such listener, {NeedsPostgres} on a data plane */
-export async function adminOf(node: NodeClient, config: Config): Promise<AdminAccess> {
+export async function localAdminOf(node: NodeClient, config: Config): Promise<AdminAccess> {
   const { listeners, link } = await node.withConnection((client) => client.status())
   if (link) throw new NeedsPostgres()
   const address = listeners.admin_listen
@@ -77,27 +83,27 @@ export async function adminOf(node: NodeClient, config: Config): Promise<AdminAc
 }
 
 /** @throws {AdminFailed} */
-export async function askAdmin(admin: AdminAccess, path: string, question: AdminCall = {}): Promise<Reply> {
-  const response = await openAdmin(admin, path, question)
+export async function callAdmin(admin: AdminAccess, path: string, call: AdminCall = {}): Promise<Reply> {
+  const response = await fetchAdmin(admin, path, call)
   const { status, headers } = response
-  const body = status === 204 ? null : tryParseJson(await overNetwork(admin, () => response.text()))
+  const body = status === 204 ? null : tryParseJson(await withNetworkErrors(admin, () => response.text()))
   if (body === undefined) throw new AdminFailed(admin.url, 'its response is not JSON', 404)
   return { status, headers, body }
 }
 
 /**
  * Yields the events of a stream until the caller leaves its loop, or aborts the signal.
- * @throws {AdminFailed}, and {StreamEnded} if the node ends the stream or falls silent
+ * @throws {AdminFailed}, and {StreamEnded} if the node closes the stream or stops sending heartbeats
  */
 export async function* streamFromAdmin(
   admin: AdminAccess,
   path: string,
-  question: AdminCall & { readonly signal: AbortSignal },
+  call: AdminCall & { readonly signal: AbortSignal },
   clock: Clock,
 ): AsyncGenerator<[name: string, data: unknown]> {
   const ending = new AbortController()
-  const signal = AbortSignal.any([question.signal, ending.signal])
-  const response = await openAdmin(admin, path, { ...question, signal })
+  const signal = AbortSignal.any([call.signal, ending.signal])
+  const response = await fetchAdmin(admin, path, { ...call, signal })
   if (!response.headers.get('Content-Type')?.startsWith('text/event-stream')) {
     ending.abort()
     throw new AdminFailed(admin.url, 'its response is not an event stream', 404)
@@ -111,15 +117,15 @@ export async function* streamFromAdmin(
     silence.stop()
     ending.abort()
   }
-  if (!question.signal.aborted) throw new StreamEnded(admin.url, silence.isTooLong)
+  if (!call.signal.aborted) throw new StreamEnded(admin.url, silence.isTooLong)
 }
 
 /** Resolves with the head of a response that the caller accepts. */
-export async function openAdmin(admin: AdminAccess, path: string, question: AdminCall): Promise<Response> {
+export async function fetchAdmin(admin: AdminAccess, path: string, call: AdminCall): Promise<Response> {
   const { url, token, user, tokenHint } = admin
-  const { method, body, accepts = [], signal = null } = question
+  const { method, body, accepts = [], signal = null } = call
   const headers = {
-    ...question.headers,
+    ...call.headers,
     'Content-Type': 'application/json',
     ...(token && { Authorization: `Bearer ${token}` }),
     ...(user && { 'X-Troop-User': user }),
@@ -129,28 +135,29 @@ export async function openAdmin(admin: AdminAccess, path: string, question: Admi
     body: body ? JSON.stringify(body) : null,
     headers,
   }
-  // As other programs do. Node trusts its own list alone.
+  // Trust the system's CA certificates too, as other programs do. By default, Node only trusts its bundled
+  // list.
   if (/^https:/i.test(url))
     setDefaultCACertificates([...getCACertificates('default'), ...getCACertificates('system')])
-  const response = await overNetwork(admin, () =>
+  const response = await withNetworkErrors(admin, () =>
     fetch(`${url}${path}`, { ...request, redirect: 'error', signal }),
   )
   const { status } = response
   if (response.ok || accepts.includes(status)) return response
-  const text = await overNetwork(admin, () => response.text())
-  if (status === 400 || status === 404) requireVersion(url, response.headers, question)
+  const text = await withNetworkErrors(admin, () => response.text())
+  if (status === 400 || status === 404) requireVersion(url, response.headers, call)
   const hint = status === 401 ? tokenHint : undefined
-  throw absenceIn(text) ?? failureOf(url, { status, body: tryParseJson(text) ?? text.trim() }, hint)
+  throw parseNotInLogError(text) ?? failureOf(url, { status, body: tryParseJson(text) ?? text.trim() }, hint)
 }
 
-/** @throws {AdminFailed} if the node is older than the question */
+/** @throws {AdminFailed} if the node is too old for the request */
 function requireVersion(url: string, headers: Headers, { sinceVersion }: AdminCall): void {
   if (!sinceVersion || !isOlderThan(headers, sinceVersion)) return
   const hint = `upgrade that node, or use --admin to select one with ${sinceVersion} or newer`
   throw new AdminFailed(url, `its node runs version ${versionOf(headers)}`, undefined, hint)
 }
 
-/** Returns false for a response that does not name its version. */
+/** Returns false for a response that has no version in its Server header. */
 export function isOlderThan(headers: Headers, version: string): boolean {
   return (versionOf(headers) ?? version).localeCompare(version, 'en', { numeric: true }) < 0
 }
@@ -159,13 +166,13 @@ function versionOf(headers: Headers): string | undefined {
   return /^troop\/(\d+\.\d+\.\d+)/.exec(headers.get('Server') ?? '')?.[1]
 }
 
-export async function overNetwork<T>({ url }: AdminAccess, act: () => Promise<T>): Promise<T> {
+export async function withNetworkErrors<T>({ url }: AdminAccess, act: () => Promise<T>): Promise<T> {
   try {
     return await act()
   } catch (error) {
-    // For a body that is cut short, `fetch` blames the protocol.
-    const isCut = (error as Error).message === 'terminated'
-    const reason = isCut
+    // For a truncated body, `fetch` reports a misleading protocol error.
+    const isTruncated = (error as Error).message === 'terminated'
+    const reason = isTruncated
       ? 'the connection closed early, possibly because the node stopped'
       : describeError(error)
     throw new AdminFailed(url, reason, codeOf((error as Error).cause))
@@ -173,8 +180,8 @@ export async function overNetwork<T>({ url }: AdminAccess, act: () => Promise<T>
 }
 
 /**
- * Returns the error for a response that the caller cannot use. The Admin API keeps the word datastore, since
- * scripts compare its texts.
+ * Returns the error for a response that the caller cannot use. It replaces "datastore" with "database". The
+ * Admin API itself keeps the old word, since scripts compare its messages.
  */
 export function failureOf(
   url: string,
@@ -191,9 +198,10 @@ export function failureOf(
 }
 
 /**
- * Parses the error for a position or an entity that the log lacks. It is a regular answer of the Admin API.
+ * Parses the error for a position or an entity that is not in the change log. It is an expected response of
+ * the Admin API.
  */
-function absenceIn(text: string): TroopError | undefined {
+function parseNotInLogError(text: string): TroopError | undefined {
   if (!/^\{"code":"(past|subject)-unknown"/.test(text)) return undefined
   const { code, message } = JSON.parse(text) as { code: string; message: string }
   return new TroopError(code, message)
@@ -207,5 +215,5 @@ export function withQuery(path: string, parameters: Readonly<Record<string, unkn
 
 /** @throws {AdminFailed} */
 export async function postToAdmin(admin: string, path: string, body: object): Promise<unknown> {
-  return (await askAdmin(namedAdmin(admin), path, { body })).body
+  return (await callAdmin(adminAtUrl(admin), path, { body })).body
 }

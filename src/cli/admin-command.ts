@@ -1,4 +1,5 @@
-// The common part of the commands that make a change through the Admin API, and name the nodes that lack it.
+// Base class for commands that make a change through the Admin API and list the nodes that have not applied
+// it.
 
 import { shortNodeName } from '../base/node-name.ts'
 import type { Reply } from './admin-client.ts'
@@ -8,6 +9,7 @@ import { adminFlag, configFlag, jsonFlag, TroopCommand } from './troop-command.t
 
 export const adminFlags = { admin: adminFlag, config: configFlag, json: jsonFlag }
 
+/** How many nodes have applied a change, and the names of those that have not. */
 export interface Delivery {
   readonly applied: number
   readonly nodes: number
@@ -19,7 +21,7 @@ export abstract class AdminCommand extends TroopCommand {
   protected override printsJsonErrors = this.argv.includes('--json')
 
   /** Sets the exit code if a node lacks the change. */
-  protected takeDelivery(delivery: Delivery): Delivery {
+  protected checkDelivery(delivery: Delivery): Delivery {
     if (delivery.applied < delivery.nodes) process.exitCode = laggingExitCode
     return delivery
   }
@@ -30,7 +32,7 @@ export abstract class AdminCommand extends TroopCommand {
   }
 }
 
-/** Reads the headers of a change. */
+/** Reads the delivery status from the response headers of a change. */
 export function deliveryOf({ headers }: Reply): Delivery {
   const [applied = 0, nodes = 0] = headers.get('X-Troop-Applied')?.split('/').map(Number) ?? []
   return { applied, nodes, lagging: headers.get('X-Troop-Lagging')?.split(', ') ?? [] }

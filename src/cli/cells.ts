@@ -7,18 +7,18 @@ export function countCell(count: number | null | undefined): string {
 }
 
 /** For example `0.4 ms`, `12 ms`, `3.5 s`, `2 min`. */
-export function tookCell(ms: number | null | undefined): string {
+export function durationCell(ms: number | null | undefined): string {
   if (ms === null || ms === undefined) return unknownCell
   if (ms < 9.95) return `${ms.toFixed(1)} ms`
   if (ms < 999.5) return `${Math.round(ms)} ms`
   if (ms < 9950) return `${(ms / 1000).toFixed(1)} s`
-  return inWords(ms)
+  return formatInLargestUnit(ms)
 }
 
 /** For example `now`, `3 s ago`, `5 min ago`, `2 h ago`. */
 export function agoCell(ms: number | null | undefined): string {
   if (ms === null || ms === undefined) return unknownCell
-  return ms < 1000 ? 'now' : `${inWords(ms)} ago`
+  return ms < 1000 ? 'now' : `${formatInLargestUnit(ms)} ago`
 }
 
 export function statusCell(status: string, paint: Paint): string {
@@ -34,11 +34,11 @@ const statusStyles: Readonly<Record<string, Parameters<Paint>[0]>> = {
 
 /** For example `12 days`. */
 export function spanCell(ms: number | null | undefined): string {
-  return ms === null || ms === undefined ? unknownCell : inWords(ms)
+  return ms === null || ms === undefined ? unknownCell : formatInLargestUnit(ms)
 }
 
 /** Seconds up to two minutes, minutes up to two hours, hours up to two days, then days. */
-function inWords(ms: number): string {
+function formatInLargestUnit(ms: number): string {
   const seconds = Math.floor(ms / 1000)
   if (seconds < 120) return `${seconds} s`
   const minutes = Math.floor(seconds / 60)

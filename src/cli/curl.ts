@@ -1,4 +1,4 @@
-// Translates a curl command, so that `troop explain` can stand before it.
+// Translates a curl command, so that users can put `troop explain` in front of it.
 import { type CurlRequest, parseCurlCommand, requestOf, valuesOf } from '../base/http/curl-command.ts'
 
 /** Flags of troop that take a value. curl has no flags of these names. */
@@ -22,7 +22,7 @@ export function explainArguments(args: readonly string[]): string[] {
   ]
 }
 
-/** curl names the type of the body unless the command does. */
+/** Adds the Content-Type that curl sends for a body, unless the command sets one. */
 function withContentType({ headers, body }: CurlRequest): readonly string[] {
   if (!body || headers.some((line) => /^content-type:/i.test(line))) return headers
   return [`Content-Type: ${body.type}`, ...headers]

@@ -1,6 +1,6 @@
 // Output of `troop dev`: a live table on a terminal, otherwise a line for each change.
 
-import { agoCell, countCell, statusCell, tookCell } from './cells.ts'
+import { agoCell, countCell, durationCell, statusCell } from './cells.ts'
 import type { DevScreen } from './dev/dev.ts'
 import { LiveLines } from './live-lines.ts'
 import { type Paint, paintFor } from './printer.ts'
@@ -44,7 +44,7 @@ function columns(paint: Paint): Column<NodeView>[] {
     { title: 'last change', cell: ({ change }) => agoCell(change?.agoMs) },
     {
       title: 'came by',
-      cell: ({ change }) => (change ? `${change.path} ${tookCell(change.tookMs)}` : unknownCell),
+      cell: ({ change }) => (change ? `${change.path} ${durationCell(change.tookMs)}` : unknownCell),
     },
   ]
 }
@@ -72,7 +72,7 @@ export class PlainScreen implements DevScreen {
       ].join(', ')
       if (this.#shown.get(number) === state) continue
       this.#shown.set(number, state)
-      this.print(`node ${number}: ${state}${change ? `, ${change.path} ${tookCell(change.tookMs)}` : ''}`)
+      this.print(`node ${number}: ${state}${change ? `, ${change.path} ${durationCell(change.tookMs)}` : ''}`)
     }
   }
 }

@@ -2,7 +2,7 @@
 import { describeError, TroopError } from '../base/errors.ts'
 
 export class NotRunning extends TroopError {
-  /** @param flags  that name another node */
+  /** @param flags  the flags that select another node, for the hint */
   constructor(workingDir: string, flags: string) {
     super('not-running', 'Troop is not running', {
       hint: `there is no node in ${workingDir}: run "troop start", or select another node with ${flags}`,
@@ -25,22 +25,22 @@ export class KongCommandRefused extends TroopError {
 export class AdminFailed extends TroopError {
   /** @param cause  status of the response, or code of the error */
   constructor(admin: string, why: string, cause?: number | string, hint = remedyFor(admin, cause)) {
-    const act = refusals.includes(cause) ? 'rejected the request' : 'could not complete the request'
+    const act = rejectionStatuses.includes(cause) ? 'rejected the request' : 'could not complete the request'
     super('admin-failed', `the Admin API at ${admin} ${act}: ${why}`, { hint })
   }
 }
 
-const refusals: readonly unknown[] = [400, 401, 403, 409]
+const rejectionStatuses: readonly unknown[] = [400, 401, 403, 409]
 
-/** A TLS server ends the connection of a client that speaks plain HTTP. */
+/** A TLS server closes the connection of a client that speaks plain HTTP. */
 const hangUps: readonly unknown[] = ['UND_ERR_SOCKET', 'ECONNRESET']
 /** OpenSSL reports these if the server responds in plain HTTP. */
-const plainAnswers: readonly unknown[] = ['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG']
+const plainHttpErrors: readonly unknown[] = ['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG']
 
 function remedyFor(admin: string, cause: number | string | undefined): string | undefined {
   if (hangUps.includes(cause) && /^http:/i.test(admin))
     return `if that port uses TLS, use --admin ${admin.replace(/^http/i, 'https')}`
-  if (plainAnswers.includes(cause))
+  if (plainHttpErrors.includes(cause))
     return 'that port does not use TLS: specify the port in admin_ssl_listen, or use http://'
   if (cause === 404) return 'use the admin_listen address, whose default port is 8002'
   return /CERT|VERIFY/.test(String(cause))
@@ -50,15 +50,17 @@ function remedyFor(admin: string, cause: number | string | undefined): string | 
 
 export class StreamEnded extends TroopError {
   constructor(admin: string, isSilent: boolean) {
-    const [deed, causes] = isSilent
+    const [symptom, causes] = isSilent
       ? ['has stopped responding', 'the node is frozen, or the connection to it was lost']
       : ['closed the stream', 'the node has stopped, its tokens have changed, or the output was not read']
-    super('stream-ended', `the Admin API at ${admin} ${deed}`, { hint: `${causes}; run the command again` })
+    super('stream-ended', `the Admin API at ${admin} ${symptom}`, {
+      hint: `${causes}; run the command again`,
+    })
   }
 }
 
 export class RequestUnknown extends TroopError {
-  /** @param missing  a sentence about the nodes that have not answered */
+  /** @param missing  a message about the nodes that have not responded */
   constructor(id: string, missing: string | undefined) {
     const kept =
       "Nodes keep only recent failures, in memory. Search the nodes' logs and the access log for the ID."
@@ -110,13 +112,13 @@ export class NodeAmbiguous extends TroopError {
 }
 
 export class NameRefused extends TroopError {
-  constructor(name: string, fault: string) {
+  constructor(name: string, reason: string) {
     const slug = name
       .toLowerCase()
       .replace(/[^a-z0-9]+/g, '-')
       .replace(/^-+|-+$/g, '')
     const isOther = slug !== '' && slug !== name
-    super('name-refused', `${JSON.stringify(name)} is not a valid plugin name: ${fault}`, {
+    super('name-refused', `${JSON.stringify(name)} is not a valid plugin name: ${reason}`, {
       hint: isOther ? `try ${slug}` : 'choose a different name, such as office-hours',
     })
   }

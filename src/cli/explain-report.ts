@@ -1,4 +1,5 @@
-// Tells what would happen to a request: the answer, how it comes about, and which routes came close.
+// Formats the output of `troop explain`: what would happen to a request, the steps that lead there, and which
+// routes almost matched.
 
 import { describeDisabledPlugins } from '../reports/disabled-plugins.ts'
 import type { ExplainedPlugin, Reference, RequestExplanation } from '../reports/request-explanation.ts'
@@ -8,8 +9,8 @@ import type { Paint } from './printer.ts'
 import { pairLines } from './table.ts'
 import { wrapped } from './wrap.ts'
 
-/** The JSON has more. */
-const closeMax = 5
+/** The number of near-miss routes to show. The JSON output has more. */
+const nearMissesMax = 5
 
 interface Step {
   readonly name: string
@@ -23,48 +24,48 @@ interface ReportOptions {
   readonly width: number
   /** URL of the Admin API, for commands to copy. */
   readonly admin: string | undefined
-  /** Lines that follow the answer. */
+  /** Lines that follow the summary. */
   readonly warnings?: readonly string[]
 }
 
 export function explanationLines(
-  told: RequestExplanation,
+  explanation: RequestExplanation,
   { paint, width, admin, warnings = [] }: ReportOptions,
 ): string[] {
-  const isRefused = told.outcome === 'refused' || told.outcome === 'unmatched'
-  const refusal = told.plugins.find(({ outcome }) => outcome === 'refuses')
-  const lines = wrapped(answerOf(told), width, isRefused ? '× ' : '')
-  const close = told.close.slice(0, closeMax)
+  const isRejected = explanation.outcome === 'refused' || explanation.outcome === 'unmatched'
+  const rejectingPlugin = explanation.plugins.find(({ outcome }) => outcome === 'refuses')
+  const lines = wrapped(summaryOf(explanation), width, isRejected ? '× ' : '')
+  const nearMisses = explanation.close.slice(0, nearMissesMax)
   return [
     ...lines.map((line) => paint('bold', line).replace('×', paint('red', '×'))),
-    ...(refusal?.reason ? wrapped(sentence(refusal.reason), width, '  ') : []),
-    ...(told.crowded_by ? wrapped(shedSentence(told.crowded_by), width, '  ') : []),
-    ...describeDisabledPlugins(told).flatMap((text) => wrapped(text, width, '  ')),
+    ...(rejectingPlugin?.reason ? wrapped(asSentence(rejectingPlugin.reason), width, '  ') : []),
+    ...(explanation.crowded_by ? wrapped(shedMessage(explanation.crowded_by), width, '  ') : []),
+    ...describeDisabledPlugins(explanation).flatMap((text) => wrapped(text, width, '  ')),
     ...warnings.map((line) => paint('yellow', line)),
-    ...(told.route || told.api ? ['', ...stepLines(stepsOf(told), paint)] : []),
-    ...(admin === undefined ? [] : remedyLines(told, admin)),
-    ...(close.length > 0 ? ['', 'Came close', ...closeLines(close)] : []),
+    ...(explanation.route || explanation.api ? ['', ...stepLines(stepsOf(explanation), paint)] : []),
+    ...(admin === undefined ? [] : remedyLines(explanation, admin)),
+    ...(nearMisses.length > 0 ? ['', 'Came close', ...nearMissLines(nearMisses)] : []),
   ]
 }
 
-function shedSentence(holder: string): string {
+function shedMessage(holder: string): string {
   return `It is shed: the worker is full, and the ${holder} has the most open requests.`
 }
 
-function answerOf(told: RequestExplanation): string {
-  const { outcome, status, message, url, target, route, api, plugins } = told
+function summaryOf(explanation: RequestExplanation): string {
+  const { outcome, status, message, url, target, route, api, plugins } = explanation
   if (outcome === 'unmatched') return `No route takes it: ${status} "${message}"`
   if (outcome !== 'served') {
     const by = plugins.find(({ outcome }) => outcome === 'refuses' || outcome === 'answers')?.name
     return `${by ?? 'The gateway'} ${outcome === 'refused' ? 'refuses' : 'answers'} it: ${status} "${message}"`
   }
   const isSure = plugins.every(({ outcome }) => outcome !== 'unknown')
-  const taker = route ? nameOf(route) : `${isSure ? 'The' : 'the'} API ${nameOf(api)}`
-  return `${isSure ? '' : 'Probably '}${taker} takes it, sent to ${url ?? target}`
+  const matched = route ? nameOf(route) : `${isSure ? 'The' : 'the'} API ${nameOf(api)}`
+  return `${isSure ? '' : 'Probably '}${matched} takes it, sent to ${url ?? target}`
 }
 
-function stepsOf(told: RequestExplanation): Step[] {
-  const { outcome, reason, route, api, service, target, targets, plugins } = told
+function stepsOf(explanation: RequestExplanation): Step[] {
+  const { outcome, reason, route, api, service, target, targets, plugins } = explanation
   const isServed = outcome === 'served'
   const unhealthy = targets.filter(({ isHealthy }) => !isHealthy).map(({ address }) => address)
   const among = targets.length > 1 ? `, one of ${targets.length}` : ''
@@ -75,7 +76,7 @@ function stepsOf(told: RequestExplanation): Step[] {
   const reached = service ? `${nameOf(service)}, target ${target}${among}${without}${spare}` : String(target)
   return [
     { name: route ? 'route' : 'API', text: `${nameOf(route ?? api)}: ${reason || 'takes all requests'}` },
-    ...plugins.map((plugin) => stepOf(plugin, told)),
+    ...plugins.map((plugin) => stepOf(plugin, explanation)),
     {
       name: service ? 'service' : 'upstream',
       text: isServed ? [reached, ...zones].join('; ') : `not reached${without}`,
@@ -86,7 +87,7 @@ function stepsOf(told: RequestExplanation): Step[] {
 
 function stepOf(
   { name, outcome, reason, on, consumer_group }: ExplainedPlugin,
-  told: RequestExplanation,
+  explanation: RequestExplanation,
 ): Step {
   const forGroup = consumer_group === undefined ? '' : `, set for group ${consumer_group}`
   switch (outcome) {
@@ -103,15 +104,15 @@ function stepOf(
     case 'skipped':
       return { name, text: 'not reached', isReached: false }
     default: {
-      const text = `${told.status}${forGroup || describeScope(on, told)}`
+      const text = `${explanation.status}${forGroup || describeScope(on, explanation)}`
       return { name, text, ...(outcome === 'refuses' && { mark: '×' }) }
     }
   }
 }
 
-function describeScope(on: string, told: RequestExplanation): string {
+function describeScope(on: string, explanation: RequestExplanation): string {
   if (on === 'all') return ', set for all requests'
-  return `, set ${on === 'consumer' ? 'for' : 'on'} ${on} ${nameOf(told[on as 'route'])}`
+  return `, set ${on === 'consumer' ? 'for' : 'on'} ${on} ${nameOf(explanation[on as 'route'])}`
 }
 
 function stepLines(steps: readonly Step[], paint: Paint): string[] {
@@ -121,14 +122,17 @@ function stepLines(steps: readonly Step[], paint: Paint): string[] {
   })
 }
 
-function closeLines(close: RequestExplanation['close']): string[] {
-  const pairs = close.map(
+function nearMissLines(nearMisses: RequestExplanation['close']): string[] {
+  const pairs = nearMisses.map(
     ({ route, api, reason }) => [route ? nameOf(route) : `API ${nameOf(api)}`, reason] as const,
   )
   return pairLines(pairs).map((line) => `  ${line}`)
 }
 
-/** Names the last group, as lists often begin with the most powerful one. */
+/**
+ * Suggests the command that adds the consumer to an allowed ACL group. It picks the last group, as lists
+ * often begin with the most privileged one.
+ */
 function remedyLines({ plugins, route, consumer }: RequestExplanation, admin: string): string[] {
   const acl = plugins.find(({ name, outcome }) => name === 'acl' && outcome === 'refuses')
   const allowed = acl?.config.allow
@@ -142,6 +146,6 @@ function nameOf(row: Reference | null): string {
   return row?.name ?? row?.id ?? '-'
 }
 
-function sentence(text: string): string {
+function asSentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`
 }

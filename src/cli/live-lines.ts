@@ -36,10 +36,10 @@ export class LiveLines {
 
   #fitting(lines: readonly string[]): readonly string[] {
     // The cursor is on a line of its own.
-    const room = (this.#terminal.rows || defaultSize.rows) - 1
-    if (this.#rowsOfAll(lines) <= room) return lines
+    const availableRows = (this.#terminal.rows || defaultSize.rows) - 1
+    if (this.#rowsOfAll(lines) <= availableRows) return lines
     let kept = lines.length
-    while (kept > 0 && this.#rowsOfAll(lines.slice(0, kept)) + 1 > room) kept--
+    while (kept > 0 && this.#rowsOfAll(lines.slice(0, kept)) + 1 > availableRows) kept--
     return [...lines.slice(0, kept), `… and ${lines.length - kept} more`]
   }
 

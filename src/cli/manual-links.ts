@@ -1,5 +1,5 @@
-// Links from the messages about settings into the manual. They name its files, since a node with wrong
-// settings does not start, and so cannot serve them.
+// Links from the messages about settings into the manual. They point to its files on disk, since a node with
+// wrong settings does not start, and so cannot serve them.
 import { packageFile } from '../base/package-file.ts'
 import { manualPathOf } from '../settings/config.ts'
 import type { Printer } from './printer.ts'

@@ -1,4 +1,4 @@
-// Describes the node of this machine on a terminal.
+// Formats the status of this machine's node for a terminal.
 import { formatAddress, parseAddress, reachableAddress } from '../base/net/address.ts'
 import { shortNames, shortNodeName } from '../base/node-name.ts'
 import type { NodeStatus } from '../node/control/control.ts'
@@ -7,7 +7,7 @@ import { describeLogReach } from '../reports/log-reach.ts'
 import type { ClusterPositions, MemberPosition } from '../reports/node-reports.ts'
 import { spanCell } from './cells.ts'
 import { agreementOf } from './cluster/convergence.ts'
-import { describeCopy, describeDatastore, describeFreshness } from './copy-words.ts'
+import { describeCopy, describeDatastore, describeFreshness } from './copy-descriptions.ts'
 import { pairLines } from './table.ts'
 
 export async function viewNode(node: NodeClient): Promise<NodeView> {
@@ -20,11 +20,11 @@ export async function viewNode(node: NodeClient): Promise<NodeView> {
 /** @param path  of the configuration file */
 export function startedLines(view: NodeView, path: string | undefined): string[] {
   const settings = ['settings', path ?? 'built-in defaults'] as const
-  const sentence = describeLink(view.status) ?? agreementOf(view.cluster.members).sentence
+  const summary = describeLink(view.status) ?? agreementOf(view.cluster.members).summary
   const { admin_listen, admin_ssl_listen } = view.status.listeners
   const next = ['', 'Open the admin address for the Admin UI, or run: troop config apply kong.yml']
   return [
-    `${nodeName(view)} is serving. ${sentence}`,
+    `${nodeName(view)} is serving. ${summary}`,
     '',
     ...detailLines([...listenerDetails(view), settings]),
     ...(admin_listen || admin_ssl_listen ? next : []),
@@ -68,6 +68,10 @@ export function describeLink({ link }: NodeStatus): string | undefined {
   return `It is a data plane, ${state}.`
 }
 
+/**
+ * A sponsor is a control plane that vouches for a new data plane while that cannot register, as during a
+ * Postgres outage.
+ */
 export function sponsorDetails({ sponsor, sponsored }: NodeStatus): [string, string][] {
   if (sponsored) return [['sponsor of', sponsored.map(shortNodeName).join(', ')]]
   if (sponsor === undefined) return []
@@ -76,7 +80,7 @@ export function sponsorDetails({ sponsor, sponsored }: NodeStatus): [string, str
 
 function describeLag(view: NodeView): string {
   const { lag = null, freshnessMs = null } = ownPosition(view) ?? {}
-  // A recent confirmation says nothing once the link is lost, since writes no longer wait for the node.
+  // A recent confirmation means nothing once the link is lost, since writes no longer wait for the node.
   if (lag === 0 && !view.status.link?.failure) return ' and is up to date'
   if (lag) return `; it is missing ${lag} changes`
   return `; it may be missing changes (${describeFreshness(freshnessMs)})`
@@ -101,13 +105,13 @@ function ownPosition({ status: { name }, cluster: { members } }: NodeView): Memb
 /** The URLs of its listeners, as other machines reach them. */
 function listenerDetails(view: NodeView): Detail[] {
   const { listeners } = view.status
-  const own = parseAddress(ownPosition(view)?.address ?? '')?.host
+  const advertisedHost = parseAddress(ownPosition(view)?.address ?? '')?.host
   const urls = (...settings: readonly (readonly [scheme: string, setting: string])[]) =>
     settings
       .flatMap(([scheme, setting]) => {
         const address = parseAddress(listeners[setting] ?? '')
         if (!address) return []
-        return `${scheme}://${formatAddress(own ? reachableAddress(address, own) : address)}`
+        return `${scheme}://${formatAddress(advertisedHost ? reachableAddress(address, advertisedHost) : address)}`
       })
       .join('  ')
   const streamSettings = Object.keys(listeners).filter((name) => name.startsWith('stream_listen'))
@@ -122,7 +126,7 @@ function listenerDetails(view: NodeView): Detail[] {
   ]
 }
 
-/** Without those that have no value. */
+/** Omits details that have no value. */
 function detailLines(details: readonly Detail[]): string[] {
   const set = details.flatMap(([name, value]) => (value ? [[name, value] as const] : []))
   return pairLines(set).map((line) => `  ${line}`)

@@ -15,7 +15,8 @@ export async function warningForRoot(workingDir: string): Promise<string | undef
 }
 
 /**
- * Makes a process of root one of the user whose node runs in `workingDir`, with that user's groups and home.
+ * If this process runs as root, switches it to the user whose node runs in `workingDir`, with that user's
+ * groups and home.
  * @returns  the user's id; undefined if nothing has changed
  * @throws if that user may not run this program
  */
@@ -28,7 +29,7 @@ export async function becomeNodeUser(workingDir: string): Promise<number | undef
   else process.setgroups?.([gid])
   process.setgid?.(gid)
   process.setuid?.(uid)
-  // The default of the working directory follows the home, so the variable keeps it.
+  // The default working directory depends on HOME, so it is pinned with TROOP_WORKING_DIR.
   if (account) Object.assign(process.env, { HOME: account.homedir, TROOP_WORKING_DIR: workingDir })
   await access(process.execPath, constants.X_OK)
   await access(process.argv[1] as string, constants.R_OK)
@@ -37,7 +38,7 @@ export async function becomeNodeUser(workingDir: string): Promise<number | undef
 
 /** Returns undefined for an id that /etc/passwd lacks, as in containers. */
 function findAccount(uid: number): UserInfo<string> | undefined {
-  // Node tells only the account of the effective user.
+  // Node only returns the account of the effective user.
   process.seteuid?.(uid)
   try {
     return userInfo()
@@ -48,7 +49,7 @@ function findAccount(uid: number): UserInfo<string> | undefined {
   }
 }
 
-/** The types of Node lack this public function. */
+/** Node's type declarations lack this public function. */
 function initGroups(user: string, gid: number): void {
   ;(process as unknown as { initgroups(user: string, gid: number): void }).initgroups(user, gid)
 }

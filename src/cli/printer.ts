@@ -1,19 +1,22 @@
-// Prints lines that say how bad it is.
+// Prints lines with a marker for their severity.
 import { styleText } from 'node:util'
 
-/** Without a terminal, and with one. Scripts read the prefixes. */
-const marks = {
+/**
+ * For each severity: the prefix without a terminal, the sign on a terminal, and the colour. Scripts parse the
+ * prefixes.
+ */
+const markers = {
   info: ['[INFO] ', '', 'blue'],
   ok: ['[OK] ', '', 'green'],
   warn: ['[WARN] ', '! ', 'yellow'],
   error: ['[ERR] ', '× ', 'red'],
 } as const
 
-export type Severity = keyof typeof marks
+export type Severity = keyof typeof markers
 
 export type Paint = (style: Parameters<typeof styleText>[0], text: string) => string
 
-/** Without colours if `stream` is no terminal or NO_COLOR is set (https://no-color.org). */
+/** Without colours if `stream` is not a terminal or NO_COLOR is set (https://no-color.org). */
 export function paintFor(stream: NodeJS.WritableStream): Paint {
   return (style, text) => styleText(style, text, { stream: stream as NodeJS.WriteStream })
 }
@@ -32,17 +35,17 @@ export class Printer {
 
   /** @param remedies  each on its own line */
   line(severity: Severity, text: string, remedies: readonly string[] = []): void {
-    const [prefix, sign, colour] = marks[severity]
-    const mark = this.#hasSigns ? sign : prefix
-    const indent = ' '.repeat(this.#hasSigns ? 2 : mark.length)
+    const [prefix, sign, colour] = markers[severity]
+    const marker = this.#hasSigns ? sign : prefix
+    const indent = ' '.repeat(this.#hasSigns ? 2 : marker.length)
     const lines = [
-      `${mark && this.paint(colour, mark.trimEnd())}${mark && ' '}${text}`,
+      `${marker && this.paint(colour, marker.trimEnd())}${marker && ' '}${text}`,
       ...remedies.map((remedy) => indent + remedy),
     ]
     for (const line of lines) this.plain(line)
   }
 
-  /** Tells what the command does meanwhile, unless someone watches who wants to know the result. */
+  /** Prints a progress message. It is omitted on a terminal, where the user only wants the result. */
   step(text: string): void {
     if (!this.#hasSigns) this.line('info', text)
   }

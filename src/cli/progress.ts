@@ -1,4 +1,4 @@
-// What a command waits for: one line on the terminal, from the second second on.
+// Shows what a command is waiting for: one line on the terminal, which appears after the first second.
 import { systemClock, type Timer } from '../base/clock.ts'
 import { LiveLines } from './live-lines.ts'
 
@@ -6,19 +6,22 @@ const intervalMs = 1000
 
 export class Progress {
   readonly #lines: LiveLines
-  readonly #act: string
+  readonly #label: string
   readonly #startedAtMs = systemClock.monotonic()
   #step = ''
   #timer: Timer
 
-  /** @param act  `Starting` for instance */
-  constructor(terminal: NodeJS.WriteStream, act: string) {
+  /** @param label  `Starting` for instance */
+  constructor(terminal: NodeJS.WriteStream, label: string) {
     this.#lines = new LiveLines(terminal)
-    this.#act = act
+    this.#label = label
     this.#timer = systemClock.after(intervalMs, () => this.#show())
   }
 
-  /** @param line  of the node's report. Most name what is done, not what is waited for. */
+  /**
+   * @param line  a line from the node's startup report. Most describe a finished step rather than a wait, and
+   *   are not shown.
+   */
   step(line: string): void {
     const isWaiting = /^(Migrating|Rewriting|Waiting) /.test(line)
     this.#step = isWaiting ? `${line.charAt(0).toLowerCase()}${line.slice(1)}, ` : ''
@@ -37,7 +40,7 @@ export class Progress {
 
   #show(): void {
     const seconds = Math.round((systemClock.monotonic() - this.#startedAtMs) / 1000)
-    this.#lines.show([`${this.#act} … ${this.#step}${seconds} s`])
+    this.#lines.show([`${this.#label} … ${this.#step}${seconds} s`])
     this.#timer = systemClock.after(intervalMs, () => this.#show())
   }
 }

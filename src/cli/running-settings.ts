@@ -5,21 +5,22 @@ import { type LoadedConfig, loadConfigWithErrors } from '../settings/config.ts'
 import { type ConfigIssue, ConfigurationInvalid, describeIssues } from '../settings/errors.ts'
 import { Printer } from './printer.ts'
 
-/** @throws {ConfigurationInvalid} if the settings have faults, and do not lead to a running node */
+/** @throws {ConfigurationInvalid} if the settings have errors, and do not lead to a running node */
 export async function loadForRunningNode(options: { path?: string | undefined } = {}): Promise<LoadedConfig> {
   const { faults, ...loaded } = await loadConfigWithErrors(options)
   if (faults.length === 0) return loaded
-  const mayMeanOther =
-    faults.some(concernsWorkingDir) || (!loaded.origins.has('working_dir') && faults.some(namesFolder))
-  if (mayMeanOther || !(await NodeClient.find(loaded.config.working_dir)))
+  const mayMeanOtherNode =
+    faults.some(concernsWorkingDir) ||
+    (!loaded.origins.has('working_dir') && faults.some(looksLikeFolderSetting))
+  if (mayMeanOtherNode || !(await NodeClient.find(loaded.config.working_dir)))
     throw new ConfigurationInvalid(faults)
   const printer = new Printer(process.stderr)
   for (const { cause, remedies } of describeIssues(faults)) printer.line('warn', cause, remedies)
   return loaded
 }
 
-/** Names such as `data_dir` are too far from `working_dir` to get it as their remedy. */
-function namesFolder({ property }: ConfigIssue): boolean {
+/** Names such as `data_dir` differ too much from `working_dir` for it to be suggested as the correction. */
+function looksLikeFolderSetting({ property }: ConfigIssue): boolean {
   return /dir|folder|home/i.test(property)
 }
 

@@ -33,7 +33,8 @@ export interface DatastoreSchema {
   readonly database: Database
   list(): Promise<ModuleMigrations[]>
   /**
-   * Commands have no gate, so each step that writes begins with this. Returns the id of the active key.
+   * Checks the keyring. Unlike a node, a command does not check this before each statement, so each step that
+   * writes calls it first. Returns the id of the active key.
    * @throws {DatastoreUnusable} if the datastore is sealed with a key that the settings lack
    */
   requireKey(): Promise<string | null>
@@ -44,15 +45,15 @@ export interface DatastoreSchema {
   migrate(report: (line: string) => void, importedKeyId?: string): Promise<void>
   /** See `importIfDue`. */
   importIfDue(report: (line: string) => void): Promise<unknown>
-  /** Says how to bring Kong's configuration over, unless the first start will do that. */
+  /** Reports how to import Kong's configuration, unless the first start will do that. */
   reportKongTables(report: (line: string) => void): Promise<void>
   /** See `approveDatastore`. */
   agree(): Promise<void>
   /**
    * Gives a new datastore its cluster id and secret, as the start of a node does. Running nodes create
-   * neither, so the next node to start would have a secret that the others do not know yet.
+   * neither, so the next node to start would have a secret that the others do not have yet.
    */
-  foundCluster(): Promise<void>
+  initializeCluster(): Promise<void>
   /** Builds the missing indexes of the log, unless a node is doing that. */
   index(report: (line: string) => void): Promise<void>
   /** @param report  called with a line for each blocking session */
@@ -93,7 +94,7 @@ export async function withSchema<T>(
         if (!(await isImportDue(database, config))) await reportKongTables(database, { services, report })
       },
       agree: () => approveDatastore(database),
-      foundCluster: async () => {
+      initializeCluster: async () => {
         const { openCopyDetector } = await import('../node/host/cluster-marker-file.ts')
         await openCopyDetector(config, database, datastore.description, services).separateCopy()
       },

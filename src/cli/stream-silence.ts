@@ -1,4 +1,4 @@
-// Notices that a stream of the Admin API lacks its heartbeats. Without this, a frozen node or a lost
+// Detects missing heartbeats on an Admin API stream. Without this, a frozen node or a lost
 // connection looks like a gateway without requests.
 import type { Clock, Timer } from '../base/clock.ts'
 import { heartbeatMs } from '../base/http/server-events.ts'

@@ -6,17 +6,17 @@ import { nearest } from '../base/text.ts'
  * @param topic  such as `config:`; empty for the first word
  * @param ids    of all commands, such as `config:apply`
  */
-export function meantCommands(word: string, topic: string, ids: readonly string[]): string[] {
+export function suggestCommands(word: string, topic: string, ids: readonly string[]): string[] {
   const elsewhere = ids.filter((id) => id.split(':').at(-1) === word)
   if (elsewhere.length > 0) return elsewhere.map((id) => `troop ${id.replace(':', ' ')}`)
   const names = ids
     .filter((id) => id.startsWith(topic))
     .map((id) => id.slice(topic.length).replace(/:.*/, ''))
-  return mistyped(word, names)
+  return nearestNames(word, names)
 }
 
 /**
- * Returns a sentence to append to the error, or an empty text.
+ * Returns advice to append to the error, or an empty string.
  * @param unknown  as they were typed, such as `--dryrun` or `--tag=shop`
  * @param flags    of the command, by name
  */
@@ -24,19 +24,19 @@ export function adviceOnFlags(unknown: readonly string[], flags: object): string
   const typed = unknown.flatMap((flag) => /^--?([^=]{3,})/.exec(flag)?.[1] ?? [])
   if (typed.includes('admin') && !('admin' in flags))
     return ". This command does not use the Admin API: for another node, run it on that node's machine."
-  const [meant] = typed.flatMap((name) => mistyped(name, Object.keys(flags)))
-  return questionAbout(meant ? [`--${meant}`] : [])
+  const [suggestion] = typed.flatMap((name) => nearestNames(name, Object.keys(flags)))
+  return didYouMean(suggestion ? [`--${suggestion}`] : [])
 }
 
 /**
- * Like `adviceOnFlags`, for a file that is named in the way of another program.
- * @param refused  the flags and arguments that the command does not take
+ * Like `adviceOnFlags`, for a file that is passed the way that another program expects it.
+ * @param unexpected  the flags and arguments that the command does not take
  */
 export function adviceOnFiles(
-  refused: readonly unknown[],
+  unexpected: readonly unknown[],
   { flags = {}, args = {} }: { readonly flags?: object; readonly args?: object },
 ): string {
-  const words = refused.filter((word) => typeof word === 'string')
+  const words = unexpected.filter((word) => typeof word === 'string')
   const takesFiles = Object.keys(args).some((name) => /^files?$/.test(name))
   if (takesFiles && words.some((word) => /^(-f|--file|-s|--state)(=|$)/.test(word)))
     return '. Pass the file without a flag.'
@@ -46,12 +46,12 @@ export function adviceOnFiles(
   return `. Use "--config ${file}" for a node's settings${forEntities}.`
 }
 
-/** Returns a question to append to an error; it is empty without names. */
-export function questionAbout(names: readonly string[]): string {
+/** Returns a "Did you mean" suggestion to append to an error; it is empty without names. */
+export function didYouMean(names: readonly string[]): string {
   return names.length === 0 ? '' : `. Did you mean "${names.join('" or "')}"?`
 }
 
-function mistyped(word: string, names: readonly string[]): string[] {
+function nearestNames(word: string, names: readonly string[]): string[] {
   // Swapped letters count as two edits. Among equals, a name of the same length is the likelier one.
   const name = nearest(word, [...names.filter(({ length }) => length === word.length), ...names])
   return name ? [name] : []

@@ -7,7 +7,7 @@ export interface Column<Row> {
   readonly cell: (row: Row, index: number) => string
   /** Default: left. */
   readonly align?: 'right'
-  /** Set for a column that is left out where the table is too wide: the lowest first. */
+  /** Set for a column that may be dropped if the table is too wide. The lowest value is dropped first. */
   readonly importance?: number
 }
 
@@ -23,19 +23,19 @@ export function tableLines<Row>(
   if (heading) lines.unshift(columns.map(({ title }) => title))
   const widths = columns.map((_, i) => Math.max(0, ...lines.map((cells) => shownWidth(cells[i] as string))))
   const padded = (text: string, i: number) => {
-    const blanks = ' '.repeat((widths[i] as number) - shownWidth(text))
-    return columns[i]?.align === 'right' ? blanks + text : text + blanks
+    const spaces = ' '.repeat((widths[i] as number) - shownWidth(text))
+    return columns[i]?.align === 'right' ? spaces + text : text + spaces
   }
   return lines.map((cells) => cells.map(padded).join('  ').trimEnd())
 }
 
-/** Names, and what is said about them. */
+/** Formats name-value pairs as two columns. */
 export function pairLines(pairs: readonly (readonly [name: string, text: string])[]): string[] {
   const columns = [0, 1].map((i) => ({ title: '', cell: (pair: readonly string[]) => pair[i] as string }))
   return tableLines(pairs, columns, { heading: false })
 }
 
-/** With a heading. Leaves out columns until the lines fit. */
+/** Formats a table with a heading, and drops columns until the lines fit. */
 export function fittingLines<Row>(
   rows: readonly Row[],
   columns: readonly Column<Row>[],

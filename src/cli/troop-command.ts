@@ -11,8 +11,8 @@ import { CouldNotStart, FilesRefused, type TakenPort } from '../node/host/errors
 import { NodeClient } from '../node/host/node-client.ts'
 import { appliedNames, configurationPath, type LoadedConfig, loadConfig } from '../settings/config.ts'
 import { ConfigurationInvalid, describeIssues } from '../settings/errors.ts'
-import { type AdminAccess, adminOf, namedAdmin } from './admin-client.ts'
-import { printErrors, withRemedy } from './config/error-list.ts'
+import { type AdminAccess, adminAtUrl, localAdminOf } from './admin-client.ts'
+import { printErrors, withSkipUnknownHint } from './config/error-list.ts'
 import { shellWord } from './dev/shell.ts'
 import { NotRunning } from './errors.ts'
 import { startedLines, viewNode } from './node-report.ts'
@@ -109,17 +109,17 @@ export abstract class TroopCommand extends Command {
   }
 
   /**
-   * For commands that any node of the cluster can answer.
+   * For commands that any node of the cluster can handle.
    * @throws {NotRunning}
    */
   protected async findAnyNode(loaded: LoadedConfig): Promise<NodeClient> {
     return (await this.lookForNode(loaded)) ?? this.findNode(loaded)
   }
 
-  /** Falls back on a node of `troop dev`, unless a configuration says which gateway is meant. */
+  /** Falls back on a node of `troop dev`, unless a configuration selects a specific gateway. */
   protected async lookForNode({ config, path }: LoadedConfig): Promise<NodeClient | undefined> {
-    const own = await NodeClient.find(config.working_dir)
-    if (own || path !== undefined || config.kong_env) return own
+    const configured = await NodeClient.find(config.working_dir)
+    if (configured || path !== undefined || config.kong_env) return configured
     const devDir = join(config.working_dir, 'dev')
     const names = await readdir(devDir).catch(() => [])
     for (const name of names.filter((name) => /^node-\d+$/.test(name)).sort()) {
@@ -131,14 +131,14 @@ export abstract class TroopCommand extends Command {
     return undefined
   }
 
-  /** The Admin API that `--admin` names, else that of this machine's node. */
+  /** The Admin API given with `--admin`, else that of this machine's node. */
   protected async findAdmin(flags: {
     readonly admin: string | undefined
     readonly config: string | undefined
   }): Promise<AdminAccess> {
-    if (flags.admin) return namedAdmin(flags.admin)
+    if (flags.admin) return adminAtUrl(flags.admin)
     const loaded = await loadForRunningNode({ path: flags.config })
-    return adminOf(await this.findAnyNode(loaded), loaded.config)
+    return localAdminOf(await this.findAnyNode(loaded), loaded.config)
   }
 
   protected async warnRoot({ config }: LoadedConfig): Promise<void> {
@@ -171,12 +171,12 @@ export abstract class TroopCommand extends Command {
     else this.printer.line('ok', 'Started')
   }
 
-  protected async refuseStart(error: unknown, { config, path }: LoadedConfig): Promise<void> {
+  protected async reportFailedStart(error: unknown, { config, path }: LoadedConfig): Promise<void> {
     process.exitCode = 1
     const errors = error instanceof FilesRefused || error instanceof CouldNotStart ? error.errors : []
     const start = isTerminal(process.stdout) ? 'Not started: ' : ''
     if (errors.length > 0)
-      printErrors(this.printer, errors.map(withRemedy), appliedNames(config).join(' and '), start)
+      printErrors(this.printer, errors.map(withSkipUnknownHint), appliedNames(config).join(' and '), start)
     else if (!isTerminal(process.stdout)) {
       this.printError(error)
       this.printer.line('error', 'Could not start Troop')
@@ -188,7 +188,7 @@ export abstract class TroopCommand extends Command {
   }
 
   /** Stops a node, and prints each step. */
-  protected async endNode(node: NodeClient, how: 'quit' | 'stop', timeoutMs: number): Promise<void> {
+  protected async stopNode(node: NodeClient, how: 'quit' | 'stop', timeoutMs: number): Promise<void> {
     await node.shutDown(how, timeoutMs, (line) => this.printer.line('warn', line))
     this.printer.line('ok', 'Stopped')
   }
@@ -205,8 +205,8 @@ export abstract class TroopCommand extends Command {
   protected printNotices({ path, notices, warnings }: LoadedConfig): void {
     this.warnOfUnreadFile(path)
     for (const { cause, remedies } of describeIssues(warnings)) this.printer.line('warn', cause, remedies)
-    for (const { property, place, reason } of notices) {
-      this.printer.line('warn', `${property}: has no effect: ${reason} (${place})`)
+    for (const { property, place: location, reason } of notices) {
+      this.printer.line('warn', `${property}: has no effect: ${reason} (${location})`)
     }
   }
 
@@ -244,7 +244,7 @@ export abstract class TroopCommand extends Command {
 }
 
 /**
- * Says who uses the ports that a node needs.
+ * Lists the processes that use the ports that a node needs.
  * @param path  of the configuration file
  */
 async function takenPortLines(ports: readonly TakenPort[], path: string | undefined): Promise<string[]> {

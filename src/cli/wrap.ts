@@ -1,17 +1,17 @@
-// Breaks sentences at the width of the terminal.
+// Wraps text at the width of the terminal.
 import { shownWidth } from './table.ts'
 
 /** Longer lines are hard to read. */
 const widthMax = 100
 
-/** Other output, such as a pipe, gets whole lines. */
+/** Other output, such as a pipe, is not wrapped. */
 export function widthOf(stream: NodeJS.WritableStream): number {
   const { isTTY, columns } = stream as Partial<NodeJS.WriteStream>
-  // Some terminals, such as those of containers, say that they have none.
+  // Some terminals, such as those of containers, report a width of 0.
   return isTTY ? Math.min(columns || 80, widthMax) : Number.POSITIVE_INFINITY
 }
 
-/** @param start  of the first line; the others are indented as far */
+/** @param start  the prefix of the first line; later lines are indented by its width */
 export function wrapped(text: string, width: number, start = ''): string[] {
   const indent = ' '.repeat(shownWidth(start))
   const [first = '', ...words] = text.split(' ')

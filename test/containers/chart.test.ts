@@ -333,7 +333,7 @@ describe('a node in a pod with a Postgres server', () => {
     await sandbox?.stop()
   })
 
-  const askAdmin = (path: string, token: string, ...options: string[]) =>
+  const callAdmin = (path: string, token: string, ...options: string[]) =>
     node.ask(`http://${pod.behind('troop-admin', 8001)}${path}`, '--oauth2-bearer', token, ...options)
 
   it('is alive but not ready while it waits for Postgres', () => {
@@ -361,26 +361,26 @@ describe('a node in a pod with a Postgres server', () => {
 
   it('gives each token the rights of its Secret', async () => {
     const write = ['--data', 'username=ann']
-    expect((await askAdmin('/consumers', 'unknown')).status).to.equal(401)
-    expect((await askAdmin('/consumers', 'reads')).status).to.equal(200)
-    expect((await askAdmin('/consumers', 'reads', ...write)).status).to.equal(403)
-    expect((await askAdmin('/consumers', 'writes', ...write)).status).to.equal(201)
+    expect((await callAdmin('/consumers', 'unknown')).status).to.equal(401)
+    expect((await callAdmin('/consumers', 'reads')).status).to.equal(200)
+    expect((await callAdmin('/consumers', 'reads', ...write)).status).to.equal(403)
+    expect((await callAdmin('/consumers', 'writes', ...write)).status).to.equal(201)
   })
 
   it('serves a certificate from an extra volume, by the vault fs', async () => {
     const form = 'cert={vault://fs/crt}&key={vault://fs/key}&snis[]=shop.example'
-    expect((await askAdmin('/certificates', 'writes', '--data', form)).status).to.equal(201)
+    expect((await callAdmin('/certificates', 'writes', '--data', form)).status).to.equal(201)
     const trust = ['--cacert', node.place('/etc/troop/vault/crt')]
     const route = ['--connect-to', `::${pod.behind('troop-proxy', 443)}`]
     expect((await node.ask('https://shop.example/hello', ...trust, ...route)).body).to.equal('hello')
   })
 
   it('seals a new datastore with the key of the Secret', async () => {
-    expect(JSON.parse((await askAdmin('/keyring', 'reads')).body).active).to.equal(testKey('chart').id)
+    expect(JSON.parse((await callAdmin('/keyring', 'reads')).body).active).to.equal(testKey('chart').id)
   })
 
   it("has the settings of the values, and advertises the pod's address", async () => {
-    const { configuration } = JSON.parse((await askAdmin('/', 'writes')).body)
+    const { configuration } = JSON.parse((await callAdmin('/', 'writes')).body)
     expect(configuration).to.deep.nested.include({
       workers: 2,
       trusted_ips: ['10.0.0.0/8', '172.16.0.0/12'],

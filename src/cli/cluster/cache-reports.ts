@@ -2,7 +2,7 @@
 import { systemRandom } from '../../base/random.ts'
 import type { ControlClient, VerifyReport } from '../../node/control/control.ts'
 
-/** Asks each node again for as long as its comparison makes progress within `limitMs`. */
+/** Queries each node again for as long as its comparison makes progress within `limitMs`. */
 export async function compareCaches(
   verify: ControlClient['verify'],
   limitMs: number,

@@ -4,7 +4,7 @@ import { shortNames } from '../../base/node-name.ts'
 import { namedMax } from '../../reports/node-messages.ts'
 import type { MemberPosition } from '../../reports/node-reports.ts'
 import { failedZones } from '../../reports/zone-messages.ts'
-import { agoCell, countCell, spanCell, tookCell } from '../cells.ts'
+import { agoCell, countCell, durationCell, spanCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'
 import { type Column, fittingLines, tableLines, unknownCell } from '../table.ts'
 import { wrapped } from '../wrap.ts'
@@ -23,7 +23,7 @@ const furtherColumns: readonly Column<MemberPosition>[] = [
   { title: 'version', cell: ({ version }) => version ?? unknownCell, importance: 2 },
   { title: 'up', cell: ({ uptimeMs }) => spanCell(uptimeMs), importance: 3 },
   // From the commit of the newest change until the node had it.
-  { title: 'delay', cell: ({ propagationMs }) => tookCell(delayOf(propagationMs)), importance: 1 },
+  { title: 'delay', cell: ({ propagationMs }) => durationCell(delayOf(propagationMs)), importance: 1 },
 ]
 
 const copyColumn: Column<MemberPosition> = {
@@ -32,8 +32,8 @@ const copyColumn: Column<MemberPosition> = {
   importance: 3,
 }
 
-/** A cluster without roles or zones does not get their columns. */
-function placeColumns(members: readonly MemberPosition[]): Column<MemberPosition>[] {
+/** Returns the role and zone columns, each only if the cluster uses it. */
+function roleAndZoneColumns(members: readonly MemberPosition[]): Column<MemberPosition>[] {
   const isUsed = {
     role: members.some(({ role = 'traditional' }) => role !== 'traditional'),
     zone: members.some(({ zone }) => zone),
@@ -45,24 +45,33 @@ function placeColumns(members: readonly MemberPosition[]): Column<MemberPosition
 
 /** Scripts for Kong 0.8 read the first three columns. */
 export function memberLines(members: readonly MemberPosition[]): string[] {
-  return tableLines(members, [...columns, ...placeColumns(members)], { heading: false })
+  return tableLines(members, [...columns, ...roleAndZoneColumns(members)], { heading: false })
 }
 
-/** For a terminal: the table, the answer, and what to do about nodes that have failed. */
+/** For a terminal: the table, the summary, and what to do about nodes that have failed. */
 export function memberReport(
   members: readonly MemberPosition[],
   { paint, width }: { readonly paint: Paint; readonly width: number },
 ): string[] {
   const names = shortNames(members)
-  const { sentence, others, hasWarnings } = agreementOf(members)
+  const { summary, laggingOrFailed, hasWarnings } = agreementOf(members)
   const shown = members.map((member) => ({ ...member, name: names.get(member.name) ?? member.name }))
   const hasCopies = members.some(({ copy }) => copy && copy.state !== 'off')
-  const all = [...columns, ...placeColumns(members), ...furtherColumns, ...(hasCopies ? [copyColumn] : [])]
+  const all = [
+    ...columns,
+    ...roleAndZoneColumns(members),
+    ...furtherColumns,
+    ...(hasCopies ? [copyColumn] : []),
+  ]
   const [heading = '', ...lines] = fittingLines(shown, all, width - 2)
-  const failed = others.filter(({ status }) => status === 'failed')
+  const failed = laggingOrFailed.filter(({ status }) => status === 'failed')
   const zones = failedZones(members)
-  const mark =
-    failed.length > 0 ? paint('red', '×') : others.length > 0 || hasWarnings ? paint('yellow', '!') : ''
+  const marker =
+    failed.length > 0
+      ? paint('red', '×')
+      : laggingOrFailed.length > 0 || hasWarnings
+        ? paint('yellow', '!')
+        : ''
   return [
     `  ${heading}`,
     ...lines.map((line, i) => {
@@ -71,7 +80,7 @@ export function memberReport(
       return `${status === 'failed' ? paint('red', '×') : ' '} ${line}`
     }),
     '',
-    ...wrapped(sentence, width, mark && `${mark} `),
+    ...wrapped(summary, width, marker && `${marker} `),
     ...[...zones.keys()].flatMap((zone) => adviceForZone(zone, width)),
     ...failed
       .filter(({ zone = '' }) => !zones.has(zone))
@@ -115,16 +124,16 @@ export class MemberDiff {
 
   /**
    * @param wanted  reports only members that enter or leave this state; undefined for all
-   * @returns       changed members; `gone` is the status of one that is no longer listed
+   * @returns       changed members; `removed` is the status of one that is no longer listed
    */
   of(members: readonly MemberPosition[], wanted: string | undefined): MemberPosition[] {
     const before = this.#previous
     this.#previous = new Map(members.map((member) => [member.name, member]))
-    const gone = [...before.values()].filter(({ name }) => !this.#previous.has(name))
-    return [...members, ...gone.map((member) => ({ ...member, status: 'gone' }))].filter((member) => {
+    const removed = [...before.values()].filter(({ name }) => !this.#previous.has(name))
+    return [...members, ...removed.map((member) => ({ ...member, status: 'gone' }))].filter((member) => {
       const previous = before.get(member.name)
-      const isNews = previous?.status !== member.status || previous.address !== member.address
-      return isNews && (wanted === undefined || [previous?.status, member.status].includes(wanted))
+      const hasChanged = previous?.status !== member.status || previous.address !== member.address
+      return hasChanged && (wanted === undefined || [previous?.status, member.status].includes(wanted))
     })
   }
 }

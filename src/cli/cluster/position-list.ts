@@ -1,6 +1,6 @@
 // Formats the log positions of all members.
 import type { ClusterPositions, MemberPosition } from '../../reports/node-reports.ts'
-import { agoCell, countCell, tookCell } from '../cells.ts'
+import { agoCell, countCell, durationCell } from '../cells.ts'
 import { type Column, tableLines } from '../table.ts'
 
 /** Delivery paths of a change, in the order of attempts. */
@@ -14,7 +14,7 @@ const columns: readonly Column<MemberPosition>[] = [
   ...paths.map(
     (path): Column<MemberPosition> => ({
       title: path,
-      cell: ({ propagationMs }) => tookCell(propagationMs[path]),
+      cell: ({ propagationMs }) => durationCell(propagationMs[path]),
       align: 'right',
     }),
   ),

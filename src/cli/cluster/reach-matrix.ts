@@ -1,6 +1,6 @@
 // Formats the reachability between nodes.
 import type { NodeReachability, PeerRoundTrip } from '../../reports/node-reports.ts'
-import { tookCell } from '../cells.ts'
+import { durationCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'
 import { type Column, tableLines } from '../table.ts'
 
@@ -22,8 +22,14 @@ export function brokenLinks(reaches: readonly NodeReachability[]): BrokenLink[] 
   )
 }
 
-/** Returns one sentence for each node and reason. The links from a node that was not reached say nothing. */
-export function brokenSentences(broken: readonly BrokenLink[], names: ReadonlyMap<string, string>): string[] {
+/**
+ * Returns one message per target node and reason. Links from a node that could not be queried are omitted
+ * unless there are no others.
+ */
+export function brokenLinkMessages(
+  broken: readonly BrokenLink[],
+  names: ReadonlyMap<string, string>,
+): string[] {
   const short = (name: string) => names.get(name) ?? name
   const tried = broken.filter(({ why }) => !why.startsWith('it could not be asked'))
   const groups = Map.groupBy(tried.length > 0 ? tried : broken, ({ to, why }) => `${short(to)}: ${why}`)
@@ -78,7 +84,7 @@ function tripCell({ name, links }: NodeReachability, other: NodeReachability, pa
 
 function roundTripCell(trip: PeerRoundTrip | undefined, paint: Paint): string {
   const { roundTripMs = null } = trip ?? {}
-  return roundTripMs === null ? paint('red', 'fails') : tookCell(roundTripMs)
+  return roundTripMs === null ? paint('red', 'fails') : durationCell(roundTripMs)
 }
 
 function summaryColumns(paint: Paint): Column<NodeReachability>[] {
@@ -90,11 +96,11 @@ function summaryColumns(paint: Paint): Column<NodeReachability>[] {
   }
   const medianCell = (node: NodeReachability) => {
     const trips = sortedTrips(node)
-    return tookCell(trips[Math.floor(trips.length / 2)])
+    return durationCell(trips[Math.floor(trips.length / 2)])
   }
   return [
     { title: 'reaches', cell: reachedCell, align: 'right' },
     { title: 'median', cell: medianCell, align: 'right' },
-    { title: 'slowest', cell: (node) => tookCell(sortedTrips(node).at(-1)), align: 'right' },
+    { title: 'slowest', cell: (node) => durationCell(sortedTrips(node).at(-1)), align: 'right' },
   ]
 }

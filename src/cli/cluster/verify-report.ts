@@ -1,28 +1,28 @@
 // Formats the results of `cluster verify`.
 import type { VerifyReport } from '../../node/control/control.ts'
-import type { CopyVerdicts } from './copy-verdicts.ts'
+import type { CopyResults } from './copy-results.ts'
 
-/** A wrong row in the copy counts as repaired, since the node no longer answers from its table. */
-export function withCopyVerdict(answer: VerifyReport, verdict: CopyVerdicts[string]): VerifyReport {
-  if ('error' in answer) return answer
-  if ('error' in verdict) return { error: `its local copy was not compared: ${verdict.error}` }
-  const { wrong, ...copy } = verdict
+/** A wrong row in the copy counts as repaired, since the node no longer serves lookups from that table. */
+export function withCopyResult(report: VerifyReport, copyResult: CopyResults[string]): VerifyReport {
+  if ('error' in report) return report
+  if ('error' in copyResult) return { error: `its local copy was not compared: ${copyResult.error}` }
+  const { wrong, ...copy } = copyResult
   const inCopy = Object.entries(wrong).map(([family, count]) => ({ where: 'local copy', family, count }))
-  const repaired = inCopy.reduce((sum, { count }) => sum + count, answer.value.repaired)
-  return { value: { ...answer.value, wrong: [...inCopy, ...answer.value.wrong], repaired, copy } }
+  const repaired = inCopy.reduce((sum, { count }) => sum + count, report.value.repaired)
+  return { value: { ...report.value, wrong: [...inCopy, ...report.value.wrong], repaired, copy } }
 }
 
-export function isConsistent(answer: VerifyReport): boolean {
-  return 'value' in answer && answer.value.wrong.length === 0
+export function isConsistent(report: VerifyReport): boolean {
+  return 'value' in report && report.value.wrong.length === 0
 }
 
 /** A summary line, and a line for each mismatch. */
-export function describeVerifyReport(answer: VerifyReport): {
+export function describeVerifyReport(report: VerifyReport): {
   readonly text: string
   readonly details: readonly string[]
 } {
-  if ('error' in answer) return { text: `no report: ${answer.error}`, details: [] }
-  const { position, checked, unsettled = 0, wrong, repaired, copy } = answer.value
+  if ('error' in report) return { text: `no report: ${report.error}`, details: [] }
+  const { position, checked, unsettled = 0, wrong, repaired, copy } = report.value
   const parts = [
     `${counted(checked.entries, 'entry', 'entries')} of the node`,
     `${counted(checked.workerEntries, 'entry', 'entries')} of its workers`,
@@ -31,10 +31,10 @@ export function describeVerifyReport(answer: VerifyReport): {
   ]
   const found = wrong.reduce((sum, { count }) => sum + count, 0)
   const outcome = found === 0 ? 'all right' : `${found} wrong, ${repaired} of them repaired`
-  const open = unsettled === 0 ? '' : `; ${unsettled} changed too often to be compared`
+  const unsettledNote = unsettled === 0 ? '' : `; ${unsettled} changed too often to be compared`
   const skipped = copy?.obstacle ? `; copy not compared: ${copy.obstacle}` : ''
   return {
-    text: `checked ${parts.join(', ')} at change ${position}: ${outcome}${open}${skipped}`,
+    text: `checked ${parts.join(', ')} at change ${position}: ${outcome}${unsettledNote}${skipped}`,
     details: wrong.map(({ where, family, count }) => `${where}: ${count} of ${family}`),
   }
 }

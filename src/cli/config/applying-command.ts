@@ -1,4 +1,5 @@
-// The common part of commands that change the configuration: plan, question and outcome.
+// Base class for commands that change the configuration: shows the plan, prompts for confirmation, applies,
+// and prints the outcome.
 import { Flags } from '@oclif/core'
 import type { ZodType } from 'zod'
 import { systemClock } from '../../base/clock.ts'
@@ -11,25 +12,28 @@ import {
   type ReportedError,
 } from '../../reports/configuration-change.ts'
 import { shadowLines } from '../../reports/shadow-messages.ts'
-import { type AdminAccess, askAdmin, failureOf } from '../admin-client.ts'
+import { type AdminAccess, callAdmin, failureOf } from '../admin-client.ts'
 import { shellWord } from '../dev/shell.ts'
 import { AdminFailed } from '../errors.ts'
 import { isTerminal, Printer } from '../printer.ts'
 import { Progress } from '../progress.ts'
 import { timeoutFlag } from '../timeout-flag.ts'
 import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../troop-command.ts'
-import { changesIn, planLines, sumLine } from './change-list.ts'
+import { changesIn, planLines, summaryLine } from './change-list.ts'
 import { ChangeWatch } from './change-watch.ts'
-import { agreementAfterShadow, agreementTo } from './confirmation.ts'
-import { printErrors, printFaults, withRemedy } from './error-list.ts'
+import { confirmAfterShadow, confirmOperation } from './confirmation.ts'
+import { printErrorLines, printErrors, withSkipUnknownHint } from './error-list.ts'
 import { messageFlag } from './message-flag.ts'
-import { maskedForOlder } from './older-plans.ts'
+import { maskForOlderNodes } from './older-plans.ts'
 import { type WatchReport, watchExitCodes, watchLines } from './watch-report.ts'
 
 export const laggingExitCode = 3
 const exitCodes = { differs: 2, lagging: laggingExitCode, unknown: 4, shadow: 7 }
 
-/** Refusals with a report: errors in files, an outdated plan, a lost answer to the commit. */
+/**
+ * Error statuses whose body is still a report: errors in files, a stale plan, or a lost response to the
+ * commit.
+ */
 const reportStatuses = [400, 409, 503]
 
 export const applyFlags = {
@@ -69,11 +73,11 @@ export interface ApplyOptions {
 export abstract class ApplyingCommand extends TroopCommand {
   protected override printer = new Printer(process.stderr, true)
   /** Operations on existing entities that need a confirmation. */
-  protected readonly asksAbout: readonly ('update' | 'delete')[] = ['delete']
+  protected readonly confirmedOperations: readonly ('update' | 'delete')[] = ['delete']
   /** The hint for the error `outcome-unknown`. */
   protected retry = 'Run the command again. It applies only what is missing.'
 
-  /** @param subject  names the files */
+  /** @param subject  describes the files in messages */
   protected async apply(
     admin: AdminAccess,
     files: Partial<ConfigurationRequest>,
@@ -86,15 +90,15 @@ export abstract class ApplyingCommand extends TroopCommand {
       timeout_ms: flags.timeout,
       show_secrets: flags['show-secrets'],
     }
-    // The node plans again when it applies, which takes seconds for a large file. So it is asked for a plan
-    // only if someone decides by it.
+    // The node plans again when it applies, which takes seconds for a large file. So a separate plan is only
+    // requested if a decision depends on it.
     const isReviewed = !flags.yes || flags['dry-run'] || flags.shadow !== undefined
     const plan = isReviewed ? await this.#plan(admin, request, flags) : undefined
     if (plan && !(await this.#review(plan, subject, flags))) return
     const watch = await this.#prepareWatch(admin, flags)
     const startedAt = systemClock.monotonic()
     const planned_at = flags['planned-at'] ?? plan?.position
-    const report = await askReport(
+    const report = await requestReport(
       admin,
       '/config/apply',
       { ...request, planned_at, list_routes: watch !== undefined },
@@ -104,9 +108,10 @@ export abstract class ApplyingCommand extends TroopCommand {
     const tookMs = Math.round(systemClock.monotonic() - startedAt)
     if (!plan && !flags.json) this.printPlan(report)
     const shadowed = plan?.shadow && { shadow: plan.shadow }
-    const end = (ended: ConfigurationReport) => this.end({ ...ended, ...shadowed }, subject, flags, tookMs)
-    if (watch && report.outcome === 'saved') await this.#follow(watch, report, flags, end)
-    else end(report)
+    const printOutcome = (ended: ConfigurationReport) =>
+      this.finish({ ...ended, ...shadowed }, subject, flags, tookMs)
+    if (watch && report.outcome === 'saved') await this.#follow(watch, report, flags, printOutcome)
+    else printOutcome(report)
   }
 
   /** @throws {AdminFailed}, also if the node has ignored `--shadow` or `--strict` */
@@ -117,7 +122,7 @@ export abstract class ApplyingCommand extends TroopCommand {
   ): Promise<ConfigurationReport> {
     const act = shadow ? `Comparing live requests with the plan for ${formatDuration(shadow)}` : 'Planning'
     if (shadow && !json && !isTerminal(process.stderr)) this.printer.plain(`${act} …`)
-    const plan = await askReport(
+    const plan = await requestReport(
       admin,
       '/config/plan',
       {
@@ -143,18 +148,18 @@ export abstract class ApplyingCommand extends TroopCommand {
   }
 
   /**
-   * @param end  prints the outcome of the apply: at once for people, and with that of the watch as one JSON
-   *   value
+   * @param finish  prints the outcome of the apply: immediately for text output, or together with the watch's
+   *   outcome as one JSON value
    */
   async #follow(
     watch: ChangeWatch,
     report: ConfigurationReport,
     flags: ApplyOptions,
-    end: (report: ConfigurationReport & { readonly watch?: WatchReport }) => void,
+    printOutcome: (report: ConfigurationReport & { readonly watch?: WatchReport }) => void,
   ): Promise<void> {
-    if (!flags.json) end(report)
+    if (!flags.json) printOutcome(report)
     const watched = await watch.follow(report)
-    if (flags.json) end({ ...report, watch: watched })
+    if (flags.json) printOutcome({ ...report, watch: watched })
     else this.#printWatch(watched, report, flags)
     process.exitCode = watchExitCodes[watched.outcome] ?? process.exitCode
   }
@@ -171,70 +176,72 @@ export abstract class ApplyingCommand extends TroopCommand {
   /** Shows a plan, and returns whether to apply it. If not, the command's output is complete. */
   async #review(plan: ConfigurationReport, subject: string, flags: ApplyOptions): Promise<boolean> {
     if (!flags.json) this.printPlan(plan)
-    if (plan.outcome === 'refused') this.end(plan, subject, flags)
+    if (plan.outcome === 'refused') this.finish(plan, subject, flags)
     else if (flags['dry-run']) this.endDryRun(plan, subject, flags)
     else {
-      const refusal = await this.#findRefusal(plan, flags)
-      if (!refusal) return true
-      this.end({ ...plan, outcome: 'refused', errors: [refusal] }, subject, flags)
+      const rejection = await this.#confirm(plan, flags)
+      if (!rejection) return true
+      this.finish({ ...plan, outcome: 'refused', errors: [rejection] }, subject, flags)
     }
     return false
   }
 
-  async #findRefusal(
-    plan: ConfigurationReport,
-    { yes, json }: ApplyOptions,
-  ): Promise<ReportedError | undefined> {
-    if (plan.shadow) return agreementAfterShadow(plan, yes, !json)
-    const act = this.asksAbout.findLast((act) => plan[act] > 0)
-    return act && agreementTo(plan, act, !json)
+  async #confirm(plan: ConfigurationReport, { yes, json }: ApplyOptions): Promise<ReportedError | undefined> {
+    if (plan.shadow) return confirmAfterShadow(plan, yes, !json)
+    const act = this.confirmedOperations.findLast((act) => plan[act] > 0)
+    return act && confirmOperation(plan, act, !json)
   }
 
-  /** @param remarks  stand apart, before the sum */
+  /** @param remarks  printed as a separate paragraph before the summary line */
   protected printPlan(plan: ConfigurationReport, remarks: readonly string[] = []): void {
-    printFaults(this.printer, plan.warnings)
+    printErrorLines(this.printer, plan.warnings)
     if (changesIn(plan) === 0) return
-    const apart = remarks.length > 0 ? [...remarks, ''] : []
-    this.printLines([...planLines(plan, this.output.paint), '', ...apart, sumLine(plan)])
+    const remarkLines = remarks.length > 0 ? [...remarks, ''] : []
+    this.printLines([...planLines(plan, this.output.paint), '', ...remarkLines, summaryLine(plan)])
     if (plan.shadow) this.printLines(['', ...shadowLines(plan.shadow, shortNodeName)])
   }
 
   protected endDryRun(plan: ConfigurationReport, subject: string, flags: ApplyOptions): void {
     if (flags['exit-code'] && changesIn(plan) > 0) process.exitCode = exitCodes.differs
     if (flags.json) this.printJson(plan)
-    else if (changesIn(plan) === 0) this.output.plain(`Nothing to change. ${asIn(plan, subject)}.`)
+    else if (changesIn(plan) === 0)
+      this.output.plain(`Nothing to change. ${describeUnchanged(plan, subject)}.`)
   }
 
-  protected end(report: ConfigurationReport, subject: string, flags: ApplyOptions, tookMs = 0): void {
+  protected finish(report: ConfigurationReport, subject: string, flags: ApplyOptions, tookMs = 0): void {
     const { outcome, errors } = report
     if (outcome === 'refused') process.exitCode = errors[0]?.code.startsWith('shadow-') ? exitCodes.shadow : 1
     else if (outcome === 'unknown') process.exitCode = exitCodes.unknown
     else if (isIncomplete(report, flags)) process.exitCode = exitCodes.lagging
     if (flags.json) this.printJson(report)
     else if (outcome === 'refused')
-      printErrors(this.printer, errors.map(withRemedy), subject, 'Nothing was changed: ')
+      printErrors(this.printer, errors.map(withSkipUnknownHint), subject, 'Nothing was changed: ')
     else if (outcome === 'unknown')
       this.printer.line('error', `Perhaps saved: ${errors[0]?.message}.`, [this.retry])
     else this.#printDelivery(report, subject, flags, tookMs)
   }
 
-  /** Repeats the flags that choose the gateway, since a position means another change on another one. */
+  /**
+   * Repeats the flags that choose the gateway, since the same change number means a different change on
+   * another gateway.
+   */
   protected undoCommand(change: number | string | null, { admin, config }: ApplyOptions): string {
     const gateway = admin ? ` --admin ${shellWord(admin)}` : config ? ` -c ${shellWord(config)}` : ''
     return `${this.programName} undo ${change}${gateway}`
   }
 
   #printDelivery(report: ConfigurationReport, subject: string, flags: ApplyOptions, tookMs: number): void {
-    const place = `${report.applied} of ${report.nodes} nodes`
+    const nodeCount = `${report.applied} of ${report.nodes} nodes`
     const late = report.lagging.map(shortNodeName)
-    const back = changesIn(report) > 0 ? [`To take it back: ${this.undoCommand(report.position, flags)}`] : []
+    const undoHint =
+      changesIn(report) > 0 ? [`To take it back: ${this.undoCommand(report.position, flags)}`] : []
     if (late.length > 0) {
       const severity = isIncomplete(report, flags) ? 'error' : 'warn'
-      const details = [...this.#adviceOnLagging(report, flags), ...back]
-      this.printer.line(severity, `On ${place}. Not yet on ${late.join(', ')}.`, details)
+      const details = [...this.#adviceOnLagging(report, flags), ...undoHint]
+      this.printer.line(severity, `On ${nodeCount}. Not yet on ${late.join(', ')}.`, details)
     } else if (report.outcome === 'unchanged')
-      this.output.plain(`Nothing to change. ${asIn(report, subject)}, on ${place}.`)
-    else this.output.plain([`On ${place} in ${tookMs} ms.`, ...back].join(' '))
+      this.output.plain(`Nothing to change. ${describeUnchanged(report, subject)}, on ${nodeCount}.`)
+    else this.output.plain([`On ${nodeCount} in ${tookMs} ms.`, ...undoHint].join(' '))
   }
 
   #adviceOnLagging({ lagging, failed = [] }: ConfigurationReport, flags: ApplyOptions): string[] {
@@ -263,8 +270,8 @@ function isIncomplete({ lagging, failed = [] }: ConfigurationReport, flags: Appl
   return lagging.length > (flags['allow-failed'] ? failed.length : 0)
 }
 
-/** @param act  shown on a terminal if it takes long */
-export async function askReport<Report extends Pick<ConfigurationReport, 'changes'>>(
+/** @param act  the progress label, shown on a terminal if the request takes long */
+export async function requestReport<Report extends Pick<ConfigurationReport, 'changes'>>(
   admin: AdminAccess,
   path: string,
   body: object,
@@ -273,9 +280,9 @@ export async function askReport<Report extends Pick<ConfigurationReport, 'change
 ): Promise<Report> {
   const progress = isTerminal(process.stderr) ? new Progress(process.stderr, act) : undefined
   try {
-    const reply = await askAdmin(admin, path, { body, accepts: reportStatuses })
+    const reply = await callAdmin(admin, path, { body, accepts: reportStatuses })
     const { data } = schema.safeParse(reply.body)
-    if (data) return { ...data, changes: maskedForOlder(data.changes, reply.headers, body) }
+    if (data) return { ...data, changes: maskForOlderNodes(data.changes, reply.headers, body) }
     throw failureOf(admin.url, reply)
   } finally {
     progress?.stop()
@@ -283,6 +290,6 @@ export async function askReport<Report extends Pick<ConfigurationReport, 'change
 }
 
 /** `417 entities are as in kong.yml` */
-function asIn({ keep }: ConfigurationReport, subject: string): string {
+function describeUnchanged({ keep }: ConfigurationReport, subject: string): string {
   return `${keep} ${keep === 1 ? 'entity is' : 'entities are'} as in ${subject}`
 }

@@ -1,4 +1,4 @@
-// Tells what a plan changes, a complete line for each field, and what came of it.
+// Formats the changes in a plan, with one line for each changed field, and the plan's summary line.
 
 import type { Json } from '../../base/json.ts'
 import type {
@@ -13,10 +13,10 @@ import { pairLines } from '../table.ts'
 
 const textMax = 60
 
-/** As in a URL whose host, port and path come from a variable. */
+/** Matches masks that follow each other, as in a URL whose host, port and path come from a variable. */
 const adjacentMasks = /(\*{6})(?::?\*{6})+/g
 
-/** Deletes apart, after the others. */
+/** Lists deletions separately, after the other changes. */
 export function planLines({ changes }: Pick<ConfigurationReport, 'changes'>, paint: Paint): string[] {
   const deleted = changes.filter(({ action }) => action === 'delete')
   const others = changes.filter(({ action }) => action !== 'delete')
@@ -30,7 +30,7 @@ export function changesIn(plan: ConfigurationReport): number {
 }
 
 /** `2 to create, 3 to update, 2 to delete, 412 unchanged.` */
-export function sumLine(report: ConfigurationReport): string {
+export function summaryLine(report: ConfigurationReport): string {
   const parts = (['create', 'update', 'delete'] as const)
     .filter((action) => report[action] > 0)
     .map((action) => `${report[action]} to ${action}`)
@@ -49,14 +49,14 @@ function createdPair({ label, entity, fields }: ReportedChange): [string, string
   const list = (name: string) => (value(name) || []) as readonly string[]
   const port = value('port') && `:${value('port')}`
   const target = value('service') && `, to ${value('service')}`
-  const taken =
+  const conditions =
     value('expression') || `${list('methods').join('|')} ${list('hosts')[0] ?? ''}${list('paths')[0] ?? ''}`
   const row = Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, field.new]))
-  const texts: Readonly<Record<string, string>> = {
+  const descriptions: Readonly<Record<string, string>> = {
     services: `${value('protocol') || 'http'}://${value('host')}${port}${value('path')}`,
-    routes: `${describeStreamConditions(row) ?? taken}${target}`.trim(),
+    routes: `${describeStreamConditions(row) ?? conditions}${target}`.trim(),
   }
-  return [`+ ${label}`, (texts[entity] ?? '').replace(adjacentMasks, '$1')]
+  return [`+ ${label}`, (descriptions[entity] ?? '').replace(adjacentMasks, '$1')]
 }
 
 function updatedPairs({ label, fields }: ReportedChange): [string, string][] {
@@ -75,13 +75,13 @@ function describeField({ old, new: next, changed = [], old_bytes, new_bytes }: R
 function difference(old: Json, next: Json): string {
   if (old === next) return 'changes'
   const [before, after] = [old ?? [], next ?? []]
-  if (!isTexts(before) || !isTexts(after)) return `${show(old)} -> ${show(next)}`
+  if (!isStringList(before) || !isStringList(after)) return `${show(old)} -> ${show(next)}`
   const added = after.filter((value) => !before.includes(value)).map((value) => `+ ${value}`)
   const removed = before.filter((value) => !after.includes(value)).map((value) => `- ${value}`)
   return [...added, ...removed].join(' ') || 'in another order'
 }
 
-function isTexts(value: Json): value is readonly string[] {
+function isStringList(value: Json): value is readonly string[] {
   return Array.isArray(value) && value.every((element) => typeof element === 'string')
 }
 

@@ -17,7 +17,7 @@ import {
   type TouchedRoute,
 } from '../../reports/configuration-change.ts'
 import { type UndoReport, undoReport } from '../../reports/undo.ts'
-import { type AdminAccess, askAdmin } from '../admin-client.ts'
+import { type AdminAccess, callAdmin } from '../admin-client.ts'
 import { AdminFailed, CannotWatch } from '../errors.ts'
 import { untilInterrupted } from '../interrupt.ts'
 import { isTerminal, type Printer } from '../printer.ts'
@@ -40,6 +40,7 @@ export const watchFlags = {
 export interface ChangeWatchOptions {
   readonly admin: AdminAccess
   readonly durationMs: number
+  /** `--allow-opening`: undo even if that lets through requests that are currently rejected. */
   readonly allowsOpening: boolean
   /** Limit of the wait for the nodes, after an undo. */
   readonly timeoutMs: number
@@ -47,7 +48,7 @@ export interface ChangeWatchOptions {
   readonly printer: Printer
 }
 
-/** Longer than a node waits for the others. */
+/** Longer than a node waits for replies from the other nodes. */
 const readLimitMs = 20_000
 
 export class ChangeWatch {
@@ -61,7 +62,7 @@ export class ChangeWatch {
    */
   static async prepare(options: ChangeWatchOptions): Promise<ChangeWatch> {
     const { admin } = options
-    const { status, body } = await askAdmin(admin, '/cluster/traffic/responses', { accepts: [404] })
+    const { status, body } = await callAdmin(admin, '/cluster/traffic/responses', { accepts: [404] })
     if (status === 404) throw new CannotWatch(admin.url)
     return new ChangeWatch(options, body as ResponseList)
   }
@@ -71,7 +72,7 @@ export class ChangeWatch {
     this.#before = before
   }
 
-  /** Never rejects: the change is saved, so no failure may look like a refused apply. */
+  /** Never rejects: the change is saved, so no failure may look like a rejected apply. */
   async follow(change: ConfigurationReport): Promise<WatchReport> {
     const { routes = [] } = change
     const nothing = { before: null, after: null, rises: [], unjudged: [], unanswered: [] }
@@ -117,13 +118,14 @@ export class ChangeWatch {
   async #read(since: number, openMs: number, interrupt: AbortSignal): Promise<ResponseList> {
     const signal = AbortSignal.any([interrupt, AbortSignal.timeout(readLimitMs)])
     const path = `/cluster/traffic/responses?since=${since}&open_ms=${openMs}`
-    const { body } = await askAdmin(this.#options.admin, path, { signal })
+    const { body } = await callAdmin(this.#options.admin, path, { signal })
     return body as ResponseList
   }
 
   /**
-   * The node refuses an undo that opens a route, unless the request allows it. By the digest it also refuses
-   * another change that has got the position after a restore or a failover.
+   * The node rejects an undo that would let currently rejected requests through, unless the request allows
+   * it. It also checks the digest, so that it does not undo a different change that has the same position
+   * after a restore or a failover.
    */
   async #undo(
     { position, digest }: ConfigurationReport,
@@ -136,7 +138,7 @@ export class ChangeWatch {
     )
     const body = { position, digest, message, allow_opening: allowsOpening, timeout_ms: timeoutMs }
     try {
-      const reply = await askAdmin(admin, '/config/undo', { body, accepts: [400, 409, 503] })
+      const reply = await callAdmin(admin, '/config/undo', { body, accepts: [400, 409, 503] })
       const { data: undo } = undoReport.safeParse(reply.body)
       if (!undo) throw new AdminFailed(admin.url, `${reply.status} ${JSON.stringify(reply.body)}`)
       return { outcome: outcomeOf(undo), undo, failure: null }

@@ -1,5 +1,5 @@
-// The questions before a change of the configuration. Each function returns why the change may not happen, or
-// undefined if someone agrees to it.
+// The confirmation prompts before a configuration change. Each function returns the reason why the change may
+// not proceed, or undefined if it is confirmed.
 import { createWriteStream, openSync } from 'node:fs'
 import { createInterface } from 'node:readline/promises'
 import { ReadStream } from 'node:tty'
@@ -7,9 +7,9 @@ import type { ConfigurationReport, ReportedError } from '../../reports/configura
 import type { UndoReport } from '../../reports/undo.ts'
 import { changesIn } from './change-list.ts'
 
-type Refusal = Pick<ReportedError, 'code' | 'message' | 'hint'>
+type Rejection = Pick<ReportedError, 'code' | 'message' | 'hint'>
 
-const shadowRefusals = {
+const shadowRejections = {
   passed: {
     code: 'no-answer',
     message: 'a shadowed change requires confirmation, but prompting is not possible here.',
@@ -27,17 +27,17 @@ const shadowRefusals = {
   },
 }
 
-export function agreementTo(
+export function confirmOperation(
   plan: ConfigurationReport,
   act: 'update' | 'delete',
-  mayAsk: boolean,
+  mayPrompt: boolean,
 ): Promise<ReportedError | undefined> {
   const count = plan[act]
   const isAll = changesIn(plan) === count
   const question = isAll
     ? `${act.replace(/^./, (first) => first.toUpperCase())} ${count}?`
     : `Apply all, and ${act} ${count}?`
-  return agreement(question, mayAsk, {
+  return promptForConfirmation(question, mayPrompt, {
     code: 'no-answer',
     message:
       `${count} ${act}${count === 1 ? ' requires' : 's require'} confirmation, but prompting is not ` +
@@ -46,45 +46,52 @@ export function agreementTo(
   })
 }
 
-/** @param isAgreed  true for `--yes`, which holds only if the run has passed */
-export async function agreementAfterShadow(
+/**
+ * @param isAgreed  true for `--yes`, which only counts if the shadow run (a test of the plan against live
+ *   requests) has passed
+ */
+export async function confirmAfterShadow(
   plan: ConfigurationReport,
   isAgreed: boolean,
-  mayAsk: boolean,
+  mayPrompt: boolean,
 ): Promise<ReportedError | undefined> {
   const { outcome = 'unchanged', reasons = [] } = plan.shadow ?? {}
   if (outcome === 'unchanged' || (outcome === 'passed' && isAgreed)) return undefined
   const question = plan.delete > 0 ? `Apply all, and delete ${plan.delete}?` : 'Apply all?'
-  const { code, message, hint: general } = shadowRefusals[outcome]
+  const { code, message, hint: general } = shadowRejections[outcome]
   const hint = reasons.map((reason) => reason.hint).join(' ') || general
-  const refusal = await agreement(question, mayAsk && !isAgreed, { code, message, hint })
-  return refusal && { ...refusal, code }
+  const rejection = await promptForConfirmation(question, mayPrompt && !isAgreed, { code, message, hint })
+  return rejection && { ...rejection, code }
 }
 
-export function agreementToOpenings(plan: UndoReport, mayAsk: boolean): Promise<ReportedError | undefined> {
+export function confirmOpenings(plan: UndoReport, mayPrompt: boolean): Promise<ReportedError | undefined> {
   const deletes = plan.delete > 0 ? `, delete ${plan.delete}` : ''
-  return agreement(`Undo all${deletes}, and allow requests that are currently rejected?`, mayAsk, {
-    code: 'undo-opens',
-    message: 'the undo may allow requests that are currently rejected.',
-    hint: `If this is intended, run it with ${plan.delete > 0 ? '--yes and ' : ''}--allow-opening.`,
-  })
+  return promptForConfirmation(
+    `Undo all${deletes}, and allow requests that are currently rejected?`,
+    mayPrompt,
+    {
+      code: 'undo-opens',
+      message: 'the undo may allow requests that are currently rejected.',
+      hint: `If this is intended, run it with ${plan.delete > 0 ? '--yes and ' : ''}--allow-opening.`,
+    },
+  )
 }
 
-/** @param unasked  the reason if the question cannot be asked */
-export async function agreement(
+/** @param withoutPrompt  the rejection to return if prompting is not possible */
+export async function promptForConfirmation(
   question: string,
-  mayAsk: boolean,
-  unasked: Refusal,
+  mayPrompt: boolean,
+  withoutPrompt: Rejection,
 ): Promise<ReportedError | undefined> {
-  const answer = mayAsk && !process.env.CI ? await askTerminal(`${question} [y/N] `) : undefined
+  const answer = mayPrompt && !process.env.CI ? await promptTerminal(`${question} [y/N] `) : undefined
   if (/^y(es)?$/i.test(answer?.trim() ?? '')) return undefined
-  const refusal =
-    answer === undefined ? unasked : { code: 'no-answer', message: 'the answer was no', hint: null }
-  return { ...refusal, file: null, line: null, entity: null, field: null }
+  const rejection =
+    answer === undefined ? withoutPrompt : { code: 'no-answer', message: 'the answer was no', hint: null }
+  return { ...rejection, file: null, line: null, entity: null, field: null }
 }
 
-/** Asks at the terminal, since a file may come by standard input. Returns undefined without a terminal. */
-async function askTerminal(question: string): Promise<string | undefined> {
+/** Prompts on /dev/tty, since stdin may be supplying a file. Returns undefined without a terminal. */
+async function promptTerminal(question: string): Promise<string | undefined> {
   if (!process.stderr.isTTY && !process.stdout.isTTY) return undefined
   let terminal: number
   try {
@@ -92,7 +99,7 @@ async function askTerminal(question: string): Promise<string | undefined> {
   } catch {
     return undefined
   }
-  // The stream of a file would keep the program running until another line is typed.
+  // A plain file stream would keep the program running until another line is typed.
   const input = new ReadStream(terminal)
   const output = createWriteStream('/dev/tty')
   const lines = createInterface({ input, output })

@@ -1,4 +1,4 @@
-// Prints what is wrong in files, for people, editors and CI systems.
+// Prints the errors in configuration files, for people, editors and CI systems.
 
 import { describeFileIssue } from '../../admin/declarative/errors.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
@@ -16,7 +16,7 @@ export function printErrors(
     printer.line('error', outcome + describeFileIssue(first), first.hint === null ? [] : [first.hint])
     return
   }
-  printFaults(printer, errors)
+  printErrorLines(printer, errors)
   printer.plain('')
   printer.line(
     'error',
@@ -24,16 +24,18 @@ export function printErrors(
   )
 }
 
-/** Each with its place and its remedy, which is told once for several in a row. */
-export function printFaults(printer: Printer, faults: readonly ReportedError[]): void {
-  for (const [at, fault] of faults.entries()) {
-    printer.plain(describeFileIssue(fault))
-    if (fault.hint !== null && fault.hint !== faults[at + 1]?.hint) printer.plain(`  ${fault.hint}`)
+/**
+ * Prints each error with its location and its hint. Consecutive errors with the same hint print it only once.
+ */
+export function printErrorLines(printer: Printer, errors: readonly ReportedError[]): void {
+  for (const [at, error] of errors.entries()) {
+    printer.plain(describeFileIssue(error))
+    if (error.hint !== null && error.hint !== errors[at + 1]?.hint) printer.plain(`  ${error.hint}`)
   }
 }
 
-/** The Admin API does not know the flag. */
-export function withRemedy(error: ReportedError): ReportedError {
+/** Adds a hint about `--skip-unknown`, a CLI flag that the Admin API's own hints do not mention. */
+export function withSkipUnknownHint(error: ReportedError): ReportedError {
   const hint = '--skip-unknown applies the rest and lists the affected routes'
   return error.code === 'not-supported'
     ? { ...error, hint: error.hint ? `${error.hint}; ${hint}` : hint }

@@ -2,7 +2,7 @@
 // the memory limit of a node, so the text is decoded as it arrives.
 import { isObject, tryParseJson } from '../../base/json.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
-import { type AdminAccess, openAdmin, overNetwork } from '../admin-client.ts'
+import { type AdminAccess, fetchAdmin, withNetworkErrors } from '../admin-client.ts'
 import { AdminFailed } from '../errors.ts'
 
 export interface Download {
@@ -10,7 +10,7 @@ export interface Download {
   readonly warnings: readonly ReportedError[]
 }
 
-const opening = /^\s*\{\s*"config"\s*:\s*"/
+const bodyStart = /^\s*\{\s*"config"\s*:\s*"/
 
 /** Matches the content of a JSON string up to its end, or up to an escape that is not complete yet. */
 const content = /^(?:[^"\\]+|\\u.{4}|\\[^u])*/
@@ -24,13 +24,13 @@ export async function downloadExport(
   path: string,
   write: (text: string) => Promise<void>,
 ): Promise<Download> {
-  const { body, headers } = await openAdmin(admin, path, { headers: { Prefer: 'processing' } })
+  const { body, headers } = await fetchAdmin(admin, path, { headers: { Prefer: 'processing' } })
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
-  const read = () => overNetwork(admin, async () => (await reader?.read())?.value)
+  const read = () => withNetworkErrors(admin, async () => (await reader?.read())?.value)
   let [json, line] = ['', '']
   for (let chunk = await read(); chunk !== undefined; chunk = await read()) {
     json += chunk
-    const [start] = opening.exec(json) ?? []
+    const [start] = bodyStart.exec(json) ?? []
     if (!start) continue
     const [encoded = ''] = content.exec(json.slice(start.length)) ?? []
     json = start + json.slice(start.length + encoded.length)
@@ -38,7 +38,7 @@ export async function downloadExport(
     line = text.slice(text.lastIndexOf('\n') + 1)
     await write(text.slice(0, text.length - line.length))
   }
-  // The text has been taken out of the body, and the rest must be whole.
+  // The config text has been removed from `json`, and the remainder must be complete JSON.
   const rest = tryParseJson(json)
   if (!isObject(rest) || typeof rest.config !== 'string')
     throw new AdminFailed(admin.url, 'its response is not JSON', 404)

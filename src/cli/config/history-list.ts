@@ -1,5 +1,5 @@
-// Tells past changes: a line with the number, the time, the author and the message, and below it the lines of
-// a plan.
+// Formats past changes: a line with the number, the time, the author and the message, and below it the lines
+// of a plan.
 import type { HistoryEntry } from '../../reports/history.ts'
 import type { Paint } from '../printer.ts'
 import { planLines } from './change-list.ts'

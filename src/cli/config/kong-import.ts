@@ -36,7 +36,7 @@ export interface ImportRequest {
 
 const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
 
-/** Needs no datastore of Troop, so that it can run while Kong still serves from an old Postgres. */
+/** Does not need Troop's database, so that it can run while Kong still serves from an old Postgres. */
 export async function planImport(request: ImportRequest): Promise<Inventory> {
   const transfer = await transferOf(request)
   const inventory = await readKong(transfer)
@@ -72,7 +72,7 @@ export async function runImport(request: ImportRequest, limitMs: number): Promis
       throw error
     })
     printCounts(printer, committed.value)
-    await schema.foundCluster().catch((error) => {
+    await schema.initializeCluster().catch((error) => {
       printer.line('warn', `The next node to start will create the cluster: ${describeError(error)}`)
     })
     if (committed.nodes.length > 0) printer.line('info', 'Waiting for the running nodes')
@@ -102,7 +102,7 @@ async function sourceOptions({ from, loaded: { config } }: ImportRequest): Promi
   if (from !== undefined) return { ...kongDefaults, url: from, keyringKeys: [], connectTimeoutMs }
   if (config.database === undefined)
     throw new KongNotFound('no Postgres server is configured', "specify Kong's database with --from <url>")
-  // Only the embedded server would need a release.
+  // Only the embedded Postgres would need cleanup, and it is not used here.
   return (await openPostgres(config, services, new CleanupStack())).options
 }
 

@@ -2,7 +2,7 @@
 import { Errors, Flags } from '@oclif/core'
 import { changeMessage } from '../../reports/configuration-change.ts'
 
-/** Joins the lines of a text, since scripts pass the message of a commit. */
+/** Joins multiple lines into one, since scripts pass commit messages. */
 export const messageFlag = Flags.custom<string>({
   char: 'm',
   helpValue: '<text>',

@@ -1,10 +1,11 @@
-// Positions and times as people type them, and times as commands print them.
+// Parses a moment in the change history (a change number, an age or a time) as users type it, and formats
+// times for output.
 import { Errors, Flags } from '@oclif/core'
 import { systemClock } from '../../base/clock.ts'
 import { parseDuration } from '../../base/duration.ts'
 import { TroopError } from '../../base/errors.ts'
 import type { Moment } from '../../reports/configuration-change.ts'
-import { type AdminAccess, askAdmin } from '../admin-client.ts'
+import { type AdminAccess, callAdmin } from '../admin-client.ts'
 
 export const momentForms = 'a change number (10432), an age (2h, 3d) or a time (21:40, 2026-03-01 21:40)'
 
@@ -23,7 +24,7 @@ export const momentFlag = (description: string) =>
     },
   })()
 
-/** A time without a zone is local, and one without a date is of today. Returns undefined for other text. */
+/** A time without a zone is local, and one without a date means today. Returns undefined for other text. */
 export function parseMoment(text: string, nowMs: number): Moment | undefined {
   if (/^\d{1,15}$/.test(text)) return Number(text)
   const ageMs = parseDuration(text)
@@ -34,9 +35,10 @@ export function parseMoment(text: string, nowMs: number): Moment | undefined {
 function parseTime(text: string, nowMs: number): number {
   const [found, date = localDate(nowMs), hours = '0', minutes = '00', seconds, zone = ''] =
     timeForm.exec(text) ?? []
-  // JavaScript takes the 31st of February for a day of March.
+  // JavaScript treats February 31 as a day in March.
   if (!found || new Date(date).toJSON()?.slice(0, 10) !== date) return Number.NaN
-  // People copy the second in which a change was made, and mean that change, too.
+  // Users copy the second in which a change was made and expect it to be included, so use the end of that
+  // second.
   const rest = seconds?.length === ':00'.length ? `${seconds}.999` : (seconds ?? '')
   return Date.parse(`${date}T${hours.padStart(2, '0')}:${minutes}${rest}${zone}`)
 }
@@ -51,9 +53,9 @@ export function localDate(atMs: number): string {
   return new Date(atMs - new Date(atMs).getTimezoneOffset() * 60_000).toISOString().slice(0, 10)
 }
 
-/** A node before 0.3.0 ignores a moment, and would answer with the present configuration. */
+/** A node before 0.3.0 ignores a moment, and would respond with the current configuration. */
 export async function requireHistory(admin: AdminAccess): Promise<void> {
-  const { status } = await askAdmin(admin, '/history?until=0', { accepts: [404] })
+  const { status } = await callAdmin(admin, '/history?until=0', { accepts: [404] })
   if (status === 404)
     throw new TroopError('past-unknown', `the node at ${admin.url} does not support history queries`, {
       hint: 'use the admin_listen address of a node running 0.3.0 or later',

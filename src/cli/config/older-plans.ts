@@ -5,10 +5,10 @@ import { isOlderThan } from '../admin-client.ts'
 
 const mask = '******'
 
-/** The command lacks that node's schemas, so it takes every text in these fields for a secret. */
+/** The command lacks that node's schemas, so it treats every string in these fields as a secret. */
 const mayHoldSecrets = /^(?:config|healthchecks)\b/
 
-export function maskedForOlder(
+export function maskForOlderNodes(
   changes: ReportedChange[],
   headers: Headers,
   { show_secrets, environment = {} }: Partial<ConfigurationRequest>,

@@ -1,4 +1,4 @@
-// Where commands write a configuration, which has all secrets.
+// Writes an exported configuration, which contains all secrets, to a file or to stdout.
 import { rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, resolve } from 'node:path'
@@ -34,7 +34,7 @@ export async function writeExport(
   await writeConfig(file, output, dir)
 }
 
-/** Writes all of it or nothing. */
+/** Writes an output file atomically. */
 export async function writeConfig(
   file: string | Spool,
   output: string | undefined,

@@ -1,4 +1,4 @@
-// The outcome of `config apply --watch`, for programs and in words.
+// The outcome of `config apply --watch`, as JSON and as text.
 import { minRequests, type Rise, type Share, totalOf } from '../../admin/history/regression-check.ts'
 import { shortNodeName } from '../../base/node-name.ts'
 import type { ResponseCounts } from '../../reports/cluster-activity.ts'
@@ -7,7 +7,10 @@ import type { Variants } from '../../reports/traffic-terms.ts'
 import type { UndoReport } from '../../reports/undo.ts'
 import type { Severity } from '../printer.ts'
 
-/** 1 is missing, since it says that nothing was changed. Without a code, that of the apply holds. */
+/**
+ * Exit codes by outcome. 1 is not used, since it means that nothing was changed. With undefined, the apply's
+ * exit code stays. `left` means that responses got worse but the change was left in place.
+ */
 export const watchExitCodes = {
   steady: undefined,
   'too-few': undefined,
@@ -20,24 +23,26 @@ export const watchExitCodes = {
   interrupted: 130,
 } as const
 
-/** The member `watch` of `config apply --json`. Members are only ever added. */
+/** The `watch` field of `config apply --json`. Fields are only ever added. */
 export interface WatchReport {
   readonly outcome: keyof typeof watchExitCodes
   readonly watchedMs: number
-  /** The responses of the touched routes; null if no route was judged. */
+  /** The responses of the routes that the change affects; null if no route was evaluated. */
   readonly before: ResponseCounts | null
   readonly after: ResponseCounts | null
   /** Only if a canary was compared with its original. */
   readonly variants?: Variants<ResponseCounts>
   readonly rises: readonly Rise[]
+  /** The routes with too few requests to evaluate. */
   readonly unjudged: readonly TouchedRoute[]
+  /** The nodes that did not respond. */
   readonly unanswered: readonly string[]
   readonly undo: UndoReport | null
-  /** Why the Admin API gave no answer. */
+  /** The error, if an Admin API request failed. */
   readonly failure: string | null
 }
 
-/** The commands that take back the change, and its undo. */
+/** The commands that revert the change, and that revert its undo. */
 interface UndoCommands {
   readonly change: string
   readonly undo: string
@@ -45,7 +50,7 @@ interface UndoCommands {
 
 type WatchLine = readonly [severity: Severity, text: string, details?: readonly string[]]
 
-/** One fault of a service can show on hundreds of routes. `--json` has them all. */
+/** One failing service can affect hundreds of routes. `--json` has them all. */
 const listedMax = 10
 
 export function watchingLine(routes: readonly TouchedRoute[], durationMs: number): string {
@@ -72,7 +77,7 @@ function outcomeLines(report: WatchReport, commands: UndoCommands): WatchLine[] 
     }
     case 'too-few': {
       const text = `Too few requests to judge in ${time}: ${describeResponses(report)}.`
-      return [['warn', text, [describeNeed(report), stays]]]
+      return [['warn', text, [describeRequiredTraffic(report), stays]]]
     }
     case 'no-routes':
       return [['ok', 'The change touches no route, so there is nothing to watch.']]
@@ -89,7 +94,7 @@ function outcomeLines(report: WatchReport, commands: UndoCommands): WatchLine[] 
         [
           'error',
           `Responses got worse in ${time}, and the change stays.`,
-          [...rises, ...leftLines(undo, commands)],
+          [...rises, ...notUndoneLines(undo, commands)],
         ],
       ]
     case 'lost': {
@@ -105,7 +110,7 @@ function outcomeLines(report: WatchReport, commands: UndoCommands): WatchLine[] 
   }
 }
 
-function describeNeed({ variants, unjudged }: WatchReport): string {
+function describeRequiredTraffic({ variants, unjudged }: WatchReport): string {
   return variants || unjudged.some(({ canary }) => canary)
     ? `Each variant needs ${minRequests}. A caller stays on one variant, unless the canary has "hash: none".`
     : `A route needs ${minRequests} before the change and ${minRequests} after it.`
@@ -115,11 +120,11 @@ function undoneLines(undo: UndoReport | null, commands: UndoCommands): string[] 
   const opened = shortened(
     undo?.openings.map(({ message }) => `As --allow-opening permits, ${message}.`) ?? [],
   )
-  const place = `The undo is on ${undo?.applied} of ${undo?.nodes} nodes.`
-  return [...opened, `${place} To reapply the change: ${commands.undo}`]
+  const nodeCount = `The undo is on ${undo?.applied} of ${undo?.nodes} nodes.`
+  return [...opened, `${nodeCount} To reapply the change: ${commands.undo}`]
 }
 
-function leftLines(undo: UndoReport | null, commands: UndoCommands): string[] {
+function notUndoneLines(undo: UndoReport | null, commands: UndoCommands): string[] {
   const { errors = [], openings = [] } = undo ?? {}
   if (errors[0]?.code !== 'undo-opens') return errors.map(({ message }) => `It cannot be undone: ${message}`)
   return [
@@ -132,7 +137,7 @@ function leftLines(undo: UndoReport | null, commands: UndoCommands): string[] {
 
 /** `route orders: 48 of 48 requests (100 %) had errors, before 0 of 310 (0 %)` */
 export function describeRise({ kind, route, before, after, isOfCanary }: Rise): string {
-  const fate = {
+  const effect = {
     errors: 'had errors',
     refusals: 'were refused or given up',
     unrouted: 'found no route',
@@ -140,7 +145,7 @@ export function describeRise({ kind, route, before, after, isOfCanary }: Rise): 
     diverted: 'found no healthy target',
   }[kind]
   const subject = route ? nameRoutes([route]) : kind === 'unrouted' ? 'all traffic' : 'the quiet routes'
-  const now = `${after.count} of ${after.requests} requests (${percentOf(after)}) ${fate}`
+  const now = `${after.count} of ${after.requests} requests (${percentOf(after)}) ${effect}`
   const other = `${before.count} of ${before.requests} (${percentOf(before)})`
   return isOfCanary
     ? `the canary of ${subject}: ${now}, the original ${other}`
@@ -159,8 +164,8 @@ function describeCounts(counts: ResponseCounts | null): string {
   const { errors, client_errors, open, diverted } = counts
   const requests = totalOf(counts)
   const rest = `${open ? `, ${open} still open` : ''}${diverted ? `, ${diverted} without a healthy target` : ''}`
-  const [failed, refused] = [errors, client_errors].map((count) => percentOf({ count, requests }))
-  return `${requests} ${requests === 1 ? 'request' : 'requests'}, ${failed} errors, ${refused} refusals${rest}`
+  const [failed, rejected] = [errors, client_errors].map((count) => percentOf({ count, requests }))
+  return `${requests} ${requests === 1 ? 'request' : 'requests'}, ${failed} errors, ${rejected} refusals${rest}`
 }
 
 function nameRoutes(routes: readonly TouchedRoute[]): string {

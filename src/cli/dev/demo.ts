@@ -1,4 +1,5 @@
-// A demonstration that a key of the local cluster starts. It removes the entities and servers that it adds.
+// A demonstration that a key press in the local cluster starts. It removes the entities and servers that it
+// adds.
 import type { LocalNode } from './local-node.ts'
 
 export type Demo = (cluster: DemoCluster) => Promise<void>
@@ -9,10 +10,6 @@ export interface DemoCluster {
   startNode(variables: Readonly<Record<string, string>>): Promise<LocalNode>
   /** Returns a running node with a proxy and an Admin API, or throws. */
   findNode(): LocalNode
-  askAdmin(
-    url: string,
-    path: string,
-    question: { method?: 'DELETE'; body?: object },
-  ): Promise<{ body: unknown }>
+  callAdmin(url: string, path: string, call: { method?: 'DELETE'; body?: object }): Promise<{ body: unknown }>
   sparePort(): Promise<number>
 }

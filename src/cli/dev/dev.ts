@@ -11,6 +11,7 @@ import { systemRandom } from '../../base/random.ts'
 import { NodeClient } from '../../node/host/node-client.ts'
 import { foldersOfPlugins, pluginVersions } from '../../node/host/plugins.ts'
 import { loadConfig } from '../../settings/config.ts'
+import { defaultPorts } from './default-ports.ts'
 import type { Demo, DemoCluster } from './demo.ts'
 import { type Echo, startEcho } from './echo.ts'
 import { dataPlanePage, gettingStartedPages, type Page, restartCommand } from './getting-started.ts'
@@ -20,7 +21,6 @@ import { type PluginCode, PluginWatch } from './plugin-watch.ts'
 import { shadowDemo } from './shadow-demo.ts'
 import { shellPath } from './shell.ts'
 import { isPortFree, sparePorts } from './spare-ports.ts'
-import { usualPorts } from './usual-ports.ts'
 import { zonesDemo } from './zones-demo.ts'
 
 export interface DevOptions {
@@ -35,7 +35,7 @@ export interface DevOptions {
   readonly directory: string | undefined
   /** Writes a new certificate for control planes and data planes. */
   readonly writeSharedPair: (certPath: string, keyPath: string) => Promise<unknown>
-  readonly askAdmin: DemoCluster['askAdmin']
+  readonly callAdmin: DemoCluster['callAdmin']
 }
 
 export interface DevScreen {
@@ -45,7 +45,7 @@ export interface DevScreen {
   show(nodes: readonly NodeView[]): void
 }
 
-/** The first page of getting-started.ts names these keys. */
+/** The first page of getting-started.ts lists these keys. */
 const demosByKey = new Map<string, Demo>([
   ['z', zonesDemo],
   ['s', shadowDemo],
@@ -56,7 +56,7 @@ const watchIntervalMs = 500
 /** A terminal in raw mode sends Ctrl-C as this character, not as a signal. */
 const ctrlC = '\u0003'
 
-/** Resolves after Ctrl-C or a signal, when all nodes have ended. */
+/** Resolves after Ctrl-C or a signal, when all nodes have exited. */
 export async function runDev(options: DevOptions): Promise<void> {
   const dev = new Dev(options)
   const stop = () => dev.stop()
@@ -80,8 +80,8 @@ class Dev {
   readonly #nodes: LocalNode[] = []
   readonly #sparePorts = sparePorts(systemRandom)
   readonly #sparePort = async () => (await this.#sparePorts.next()).value
-  /** Nodes that served and whose process has ended. */
-  readonly #ended = new Set<LocalNode>()
+  /** Nodes that served and whose process has exited. */
+  readonly #exited = new Set<LocalNode>()
   /** Examples and notes, in the order in which the key `m` shows them. */
   #pages: Page[] = []
   readonly #plugins = new PluginWatch({
@@ -89,9 +89,9 @@ class Dev {
     onCodeChange: () => this.#started.promise.then(() => this.#reloadPlugins()),
     clock: systemClock,
   })
-  /** Resolves when all nodes have started and the examples for them are made, or the cluster stops. */
+  /** Resolves when all nodes have started and the examples for them are ready, or the cluster stops. */
   readonly #started = Promise.withResolvers<void>()
-  /** Settles when the data planes that were asked for have started, and the demonstrations have ended. */
+  /** Settles when the data planes that were requested have started, and the demonstrations have ended. */
   #adding: Promise<void> = this.#started.promise
 
   constructor(options: DevOptions) {
@@ -114,7 +114,7 @@ class Dev {
       )
     }
     try {
-      await this.#endLeftovers()
+      await this.#stopLeftoverNodes()
       await this.#runCluster()
     } finally {
       await lock.release()
@@ -130,7 +130,7 @@ class Dev {
   }
 
   /** Stops nodes that survived a killed cluster process. */
-  async #endLeftovers(): Promise<void> {
+  async #stopLeftoverNodes(): Promise<void> {
     for (const name of await readdir(this.#dir)) {
       if (name.startsWith('node-') && (await stopNode(join(this.#dir, name))))
         this.#options.screen.print(`stopped ${name}, which was still running from an earlier session`)
@@ -170,13 +170,13 @@ class Dev {
     if (key === ctrlC) this.stop()
     if (this.#stopping.signal.aborted) return
     if (key === 'm') this.#printNextPage()
-    if (key === 'r') this.#restartEnded()
+    if (key === 'r') this.#restartExited()
     if (key === 'd') this.#enqueue(() => this.#addDataPlane())
     const demo = demosByKey.get(key)
     if (demo) this.#enqueue(() => this.#runDemo(demo))
   }
 
-  /** Actions that add nodes take turns, since each needs the next numbers and their ports. */
+  /** Actions that add nodes run one at a time, since each needs the next numbers and their ports. */
   #enqueue(action: () => Promise<void>): void {
     const { signal } = this.#stopping
     this.#adding = this.#adding
@@ -185,7 +185,7 @@ class Dev {
   }
 
   async #runDemo(demo: Demo): Promise<void> {
-    const { screen, askAdmin } = this.#options
+    const { screen, callAdmin } = this.#options
     // The nodes join a copy of the list, so that the table does not offer to restart them.
     const nodes = [...this.#nodes]
     const startNode: DemoCluster['startNode'] = async (variables) => {
@@ -194,7 +194,7 @@ class Dev {
       return nodes.at(-1) as LocalNode
     }
     const findNode = () => {
-      const node = nodes.find((one) => one.role === 'traditional' && !this.#ended.has(one))
+      const node = nodes.find((one) => one.role === 'traditional' && !this.#exited.has(one))
       if (!node) throw new Error('no nodes are running: press r to restart them')
       return node
     }
@@ -204,7 +204,7 @@ class Dev {
         print: (line) => screen.print(line),
         startNode,
         findNode,
-        askAdmin,
+        callAdmin,
         sparePort: this.#sparePort,
       })
     } finally {
@@ -213,7 +213,10 @@ class Dev {
     screen.print('The demo has finished and removed everything it added.')
   }
 
-  /** The first data plane brings a control plane, so that a cluster without any opens no port for them. */
+  /**
+   * The first data plane also starts a control plane, so that a cluster without data planes opens no port for
+   * them.
+   */
   async #addDataPlane(): Promise<void> {
     const { screen } = this.#options
     const count = () => this.#nodes.length
@@ -246,11 +249,14 @@ class Dev {
     if (role === 'control_plane')
       return { ...common, TROOP_PROXY_LISTEN: 'off', TROOP_PROXY_LISTEN_SSL: 'off' }
     const address = this.#controlPlane?.linkAddress
-    // The page sends people to the advertised host, and the proxy listens only on loopback.
+    // The Admin UI sends people to the advertised host, and the proxy listens only on loopback.
     return { ...common, TROOP_CLUSTER_CONTROL_PLANE: address, TROOP_CLUSTER_ADVERTISE: address }
   }
 
-  /** The next start has no planes, so its writes must not count one that was killed. */
+  /**
+   * Removes the added control and data planes. The next run does not start them, so its writes must not wait
+   * for one that was killed.
+   */
   async #removeAdded(): Promise<void> {
     for (const role of ['data_plane', 'control_plane'])
       await Promise.all(this.#nodes.filter((node) => node.role === role).map((node) => node.stop()))
@@ -266,9 +272,9 @@ class Dev {
     }
   }
 
-  #restartEnded(): void {
-    for (const node of this.#ended) void this.#restart(node)
-    this.#ended.clear()
+  #restartExited(): void {
+    for (const node of this.#exited) void this.#restart(node)
+    this.#exited.clear()
   }
 
   /** Starts nodes in sequence: the first creates the datastore. */
@@ -284,7 +290,7 @@ class Dev {
   ): Promise<void> {
     const isAdded = number > this.#options.nodes
     const workingDir = join(this.#dir, `node-${number}${isAdded ? `-${role.replace('_', '-')}` : ''}`)
-    // The copy of an earlier run may be of a database that was reset since.
+    // A local copy from an earlier run may belong to a database that was reset since.
     if (isAdded) await rm(workingDir, { recursive: true, force: true })
     const listeners = await this.#chooseListeners(number, role)
     if (this.#stopping.signal.aborted) return
@@ -356,7 +362,7 @@ class Dev {
     return { versions: await versions, folders: await foldersOfPlugins(customPlugins, loaded.path) }
   }
 
-  /** Stops at the first node that refuses, as the others would refuse for the same reason. */
+  /** Stops at the first node that rejects the reload, as the rest would reject it for the same reason. */
   async #reloadPlugins(): Promise<void> {
     const { screen } = this.#options
     const done: number[] = []
@@ -385,7 +391,7 @@ class Dev {
     const { signal } = this.#stopping
     const overview = new Overview(this.#nodes)
     while (!signal.aborted) {
-      const views = await overview.look(signal)
+      const views = await overview.poll(signal)
       if (signal.aborted) return
       for (const { number, pid } of views) this.#recordProcess(this.#nodes[number - 1] as LocalNode, pid)
       this.#options.screen.show(views)
@@ -394,9 +400,9 @@ class Dev {
   }
 
   #recordProcess(node: LocalNode, pid: number | undefined): void {
-    if (pid !== undefined || node.isStarting) this.#ended.delete(node)
-    else if (!this.#ended.has(node)) {
-      this.#ended.add(node)
+    if (pid !== undefined || node.isStarting) this.#exited.delete(node)
+    else if (!this.#exited.has(node)) {
+      this.#exited.add(node)
       const { keys, screen, troop } = this.#options
       const key = keys ? 'press r, or ' : ''
       screen.print('')
@@ -415,11 +421,11 @@ class Dev {
     }
   }
 
-  /** Returns the usual ports, with free ones in place of those in use. */
+  /** Returns the default ports, with free ones in place of those in use. */
   async #chooseListeners(number: number, role: Role): Promise<Record<string, string>> {
     const { env, screen } = this.#options
     const chosen: Record<string, string> = {}
-    for (const [variable, port] of Object.entries(usualPorts(number, role))) {
+    for (const [variable, port] of Object.entries(defaultPorts(number, role))) {
       const free = env[variable] === undefined && (await isPortFree(port)) ? port : await this.#sparePort()
       if (free !== port && env[variable] === undefined) screen.print(`  port ${port} is taken: using ${free}`)
       chosen[variable] = `127.0.0.1:${free}`

@@ -10,10 +10,10 @@ export interface Echo {
 }
 
 /** A fixed port keeps APIs of earlier runs working. It lies below the range of ephemeral ports. */
-const usualPort = 8009
+const defaultPort = 8009
 
 /** Listens on 127.0.0.1, on any free port if the preferred one is in use. */
-export async function startEcho(preferredPort = usualPort): Promise<Echo> {
+export async function startEcho(preferredPort = defaultPort): Promise<Echo> {
   const server = http.createServer((request, response) => {
     const body = `${JSON.stringify(describe(request), null, 2)}\n`
     response.writeHead(200, { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) })

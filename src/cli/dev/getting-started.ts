@@ -17,7 +17,7 @@ export interface DevCluster {
   readonly hasExamples: boolean
   /** True if the cluster reads the keyboard. */
   readonly hasKeys: boolean
-  /** Holds the pages after the first, for those who have no keyboard. */
+  /** Holds the pages after the first, for runs without keyboard input. */
   readonly moreFile: string
 }
 

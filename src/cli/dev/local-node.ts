@@ -1,4 +1,4 @@
-// A node of the local cluster. Users can end it and start it again, also from another terminal.
+// A node of the local cluster. Users can stop it and start it again, also from another terminal.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock, withTimeout } from '../../base/clock.ts'
@@ -25,7 +25,7 @@ export interface LocalNodeOptions {
 }
 
 /** A node waits up to a second for a paused member before it responds. */
-const answerLimitMs = 2500
+const responseLimitMs = 2500
 /** Leaves time for open requests and a checkpoint of the embedded Postgres. */
 const stopLimitMs = 15_000
 
@@ -105,23 +105,28 @@ export class LocalNode {
 
   /**
    * Positions of all members, if the node runs.
-   * @throws if it does not answer in time
+   * @throws if it does not respond in time
    */
   async positions(): Promise<readonly MemberPosition[]> {
     const client = await NodeClient.find(this.dir.path)
     if (!client) return []
-    const answer = client.withConnection((control) => control.positions())
-    return (await withTimeout(systemClock, answerLimitMs, answer, () => new Error('no response'))).members
+    const reply = client.withConnection((control) => control.positions())
+    return (await withTimeout(systemClock, responseLimitMs, reply, () => new Error('no response'))).members
   }
 
-  /** Takes a node off the list of members. Resolves to false if this node does not run or answer. */
+  /**
+   * Takes a node off the list of members. Resolves to false if this node is not running or does not respond.
+   */
   async prune(name: string): Promise<boolean> {
     const client = await NodeClient.find(this.dir.path)
     const pruning = client?.withConnection((control) => control.forceLeave({ name, prune: true }))
     return (await pruning?.catch(() => undefined)) !== undefined
   }
 
-  /** Resolves when the process has ended, also one from another terminal. The node can't be started again. */
+  /**
+   * Resolves when the process has exited, even if it was started from another terminal. The node can't be
+   * started again.
+   */
   async stop(): Promise<void> {
     this.#stopping.abort()
     await this.#starting?.catch(() => undefined)
@@ -129,7 +134,7 @@ export class LocalNode {
   }
 }
 
-/** Ends the node that uses this directory. Resolves to false if none runs. */
+/** Stops the node that uses this directory. Resolves to false if none runs. */
 export async function stopNode(workingDir: string): Promise<boolean> {
   const node = await NodeClient.find(workingDir)
   await node?.shutDown('stop', stopLimitMs, () => undefined)

@@ -41,8 +41,8 @@ export class Overview {
   }
 
   /** Takes the positions from the first node that responds. */
-  async look(signal: AbortSignal): Promise<readonly NodeView[]> {
-    const positions = await this.#askForPositions(signal)
+  async poll(signal: AbortSignal): Promise<readonly NodeView[]> {
+    const positions = await this.#queryPositions(signal)
     for (const position of positions) this.#recordPosition(position)
     return Promise.all(
       this.#nodes.map(async (node): Promise<NodeView> => {
@@ -54,10 +54,10 @@ export class Overview {
     )
   }
 
-  async #askForPositions(signal: AbortSignal): Promise<readonly MemberPosition[]> {
+  async #queryPositions(signal: AbortSignal): Promise<readonly MemberPosition[]> {
     for (let i = 0; i < this.#nodes.length && !signal.aborted; i++) {
       const number = (this.#lastResponder + i) % this.#nodes.length
-      // The node may have been ended on purpose, so the next one is asked.
+      // The node may have been stopped on purpose, so the next one is queried.
       const positions = await (this.#nodes[number] as ObservedNode).positions().catch(() => [])
       if (positions.length === 0) continue
       this.#lastResponder = number

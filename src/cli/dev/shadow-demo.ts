@@ -1,4 +1,5 @@
-// Shows a shadow run that finds a bad change: a new route takes requests past key-auth.
+// Shows a shadow run (a test of a plan against live requests) that finds a bad change: a new route lets
+// requests bypass key-auth.
 
 import { CleanupStack } from '../../base/cleanup-stack.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -8,12 +9,12 @@ import { shadowLines } from '../../reports/shadow-messages.ts'
 import type { DemoCluster } from './demo.ts'
 import { startEcho } from './echo.ts'
 
-/** The tag of the entities. Their routes take only requests with this `User-Agent`. */
+/** The tag of the entities. Their routes match only requests with this `User-Agent`. */
 const tag = 'troop-shadow-demo'
 const entities = ['routes/troop-demo-orders', 'services/troop-demo-orders', 'consumers/troop-demo-client']
 const pauseMs = 20
 
-export async function shadowDemo({ print, findNode, askAdmin }: DemoCluster): Promise<void> {
+export async function shadowDemo({ print, findNode, callAdmin }: DemoCluster): Promise<void> {
   const { admin, proxy } = findNode()
   const echo = await startEcho(0)
   const key = systemRandom.hex(16)
@@ -27,7 +28,7 @@ export async function shadowDemo({ print, findNode, askAdmin }: DemoCluster): Pr
     const files = [
       { name: 'kong.yml', text: JSON.stringify({ _format_version: '3.0', services, consumers }) },
     ]
-    return askAdmin(admin, path, { body: { files, tags: [tag], shadow_ms } })
+    return callAdmin(admin, path, { body: { files, tags: [tag], shadow_ms } })
   }
   const orders = { ...serviceAt('troop-demo-orders', '/orders'), plugins: [{ name: 'key-auth' }] }
   const resources = new CleanupStack()
@@ -35,7 +36,7 @@ export async function shadowDemo({ print, findNode, askAdmin }: DemoCluster): Pr
     resources.use('service', echo)
     await send('/config/apply', [orders])
     for (const path of entities.toReversed())
-      resources.defer(path, async () => void (await askAdmin(admin, `/${path}`, { method: 'DELETE' })))
+      resources.defer(path, async () => void (await callAdmin(admin, `/${path}`, { method: 'DELETE' })))
     resources.use('client', startClient(proxy, key))
     print('A client calls /orders/7 and /orders/7/items, which require a key.')
     print('A change adds a public service with the path ~/\\w+/\\d+/items. The nodes test it, as with')
@@ -62,7 +63,7 @@ function startClient(proxy: string, key: string): { stop(): void } {
       await systemClock.sleep(pauseMs)
     }
   }
-  // The report says so if requests are missing.
+  // If the client fails, the report shows that requests are missing.
   run().catch(() => undefined)
   return { stop: () => stopping.abort() }
 }

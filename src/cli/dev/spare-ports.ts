@@ -1,7 +1,8 @@
-// Ports for listeners of the local cluster that cannot have their usual one.
+// Ports for listeners of the local cluster that cannot have their default port.
 //
-// A node that is started again needs the same ports, since its settings and the printed examples name them.
-// The system must therefore not choose them: it would give them to any outgoing connection in the meantime.
+// A node that is started again needs the same ports, since its settings and the printed examples refer to
+// them. The system must therefore not choose them: it would give them to any outgoing connection in the
+// meantime.
 import { TroopError } from '../../base/errors.ts'
 import { canBind } from '../../base/os/port.ts'
 import type { Random } from '../../base/random.ts'

@@ -6,15 +6,17 @@ import type { LocalNode } from './local-node.ts'
 
 type ByZone<Value> = Readonly<Record<'ams' | 'fra', Value>>
 
-/** The name and the tag of the entities. By the tag, a run replaces the targets of a run that was killed. */
+/**
+ * The name and the tag of the entities. The tag lets a run replace the targets that a killed run left behind.
+ */
 const name = 'troop-zones-demo'
 const requestsPerNode = 50
 /** A paused node must not hold up Ctrl-C for long. */
-const answerLimitMs = 10_000
-/** A node takes its requests back within this time after the recovery of its zone. */
+const responseLimitMs = 10_000
+/** A node routes requests to its own zone again within this time after that zone recovers. */
 const returnLimitMs = 60_000
 
-export async function zonesDemo({ print, startNode, askAdmin, sparePort }: DemoCluster): Promise<void> {
+export async function zonesDemo({ print, startNode, callAdmin, sparePort }: DemoCluster): Promise<void> {
   print('starting a node and a server in each of the zones ams and fra …')
   const nodes = { ams: await startNode({ TROOP_ZONE: 'ams' }), fra: await startNode({ TROOP_ZONE: 'fra' }) }
   const amsPort = await sparePort()
@@ -23,13 +25,13 @@ export async function zonesDemo({ print, startNode, askAdmin, sparePort }: DemoC
   const show = async (heading: string) => {
     print(heading)
     for (const [zone, node] of Object.entries(nodes)) {
-      const { ams, fra } = await countAnswers(node, servers)
+      const { ams, fra } = await countResponses(node, servers)
       const counts = `${ams} served in ams, ${fra} in fra, none failed`
       print(`  ${requestsPerNode} requests to the node in ${zone}: ${counts}`)
     }
   }
   try {
-    await askAdmin(nodes.ams.admin, '/config/apply', { body: { files, tags: [name] } })
+    await callAdmin(nodes.ams.admin, '/config/apply', { body: { files, tags: [name] } })
     await show('Both servers are targets of an upstream with the tag prefer-same-zone.')
     await servers.ams.stop()
     await show('Now the server in ams is stopped.')
@@ -39,7 +41,7 @@ export async function zonesDemo({ print, startNode, askAdmin, sparePort }: DemoC
   } finally {
     await Promise.all([servers.ams.stop(), servers.fra.stop()])
     for (const kind of ['routes', 'services', 'upstreams'])
-      await askAdmin(nodes.ams.admin, `/${kind}/${name}`, { method: 'DELETE' })
+      await callAdmin(nodes.ams.admin, `/${kind}/${name}`, { method: 'DELETE' })
   }
 }
 
@@ -54,17 +56,20 @@ function kongFileFor(servers: [zone: string, echo: Echo][]): string {
   })
 }
 
-/** A node that has left its zone tries it only with a few requests. */
+/**
+ * Waits until the node uses its own zone again. A node that has failed over probes its zone with only a few
+ * requests.
+ */
 async function waitForReturn(node: LocalNode, servers: ByZone<Echo>): Promise<void> {
   const endMs = systemClock.monotonic() + returnLimitMs
-  while (systemClock.monotonic() < endMs) if ((await countAnswers(node, servers)).fra === 0) return
+  while (systemClock.monotonic() < endMs) if ((await countResponses(node, servers)).fra === 0) return
 }
 
 /** Recognises a server by the Host header that it echoes. Throws at the first request that fails. */
-async function countAnswers({ proxy }: LocalNode, { ams, fra }: ByZone<Echo>): Promise<ByZone<number>> {
+async function countResponses({ proxy }: LocalNode, { ams, fra }: ByZone<Echo>): Promise<ByZone<number>> {
   const bodies: string[] = []
   while (bodies.length < requestsPerNode) {
-    const request = { headers: { 'user-agent': name }, signal: AbortSignal.timeout(answerLimitMs) }
+    const request = { headers: { 'user-agent': name }, signal: AbortSignal.timeout(responseLimitMs) }
     const response = await fetch(`${proxy}/${name}`, { ...request, redirect: 'manual' })
     bodies.push(await response.text())
     if (!response.ok)

@@ -1,21 +1,25 @@
-// Asks for an activation of the keyring, and follows it to its end. The node goes on if the response is lost,
-// and `fetch` waits only five minutes for one. So the outcome is then read from `GET /keyring`.
+// Requests the activation of a keyring key, and waits for it to finish. The node continues even if the
+// response is lost, and `fetch` waits only five minutes for one. In that case the outcome is read from `GET
+// /keyring`.
 import { systemClock as clock } from '../../base/clock.ts'
 import { describeError, TroopError } from '../../base/errors.ts'
 import type { ActivationResponse, KeyringReport } from '../../reports/keyring.ts'
 import type { MemberPosition } from '../../reports/node-reports.ts'
-import { type AdminAccess, askAdmin, failureOf, type Reply } from '../admin-client.ts'
+import { type AdminAccess, callAdmin, failureOf, type Reply } from '../admin-client.ts'
 import { type Delivery, deliveryOf } from '../admin-command.ts'
-import { describeProgress } from './keyring-words.ts'
+import { describeProgress } from './keyring-messages.ts'
 
 export interface ActivationOptions {
   /** Null switches the keyring off. */
   readonly id: string | null
   /** The position of the previous activation. */
   readonly after: number
-  /** Without a response, it bounds the silence of the Admin API, and then the wait for the nodes. */
+  /**
+   * If the response is lost: how long to keep polling without a sign of progress, and then how long to wait
+   * for the nodes.
+   */
   readonly patienceMs: number
-  /** Called with the present step, about once per second. */
+  /** Called with the current step, about once per second. */
   readonly report: (step: string) => void
 }
 
@@ -30,11 +34,11 @@ type Member = Pick<MemberPosition, 'name' | 'status' | 'applied'>
 
 const intervalMs = 1000
 
-/** A look asks all nodes, and waits for those that hang. */
-const lookLimitMs = 15_000
+/** A poll queries all nodes, and waits for those that hang. */
+const pollLimitMs = 15_000
 
 /** These statuses prove that nothing has changed. A 503 or a proxy's 504 may follow the commit. */
-const refusals = [400, 401, 403, 404, 409, 429]
+const rejectionStatuses = [400, 401, 403, 404, 409, 429]
 
 /** @throws {AdminFailed} if nothing has changed, or an error with the code `outcome-unknown` */
 export async function activate(admin: AdminAccess, options: ActivationOptions): Promise<ActivationResult> {
@@ -52,22 +56,22 @@ export async function activate(admin: AdminAccess, options: ActivationOptions): 
 }
 
 async function post(admin: AdminAccess, options: ActivationOptions): Promise<Reply> {
-  const answered = new AbortController()
-  void showProgress(admin, options, answered.signal)
+  const responded = new AbortController()
+  void showProgress(admin, options, responded.signal)
   try {
-    return await askAdmin(admin, '/keyring/activate', {
+    return await callAdmin(admin, '/keyring/activate', {
       body: { key: options.id ?? 'none' },
-      accepts: refusals,
+      accepts: rejectionStatuses,
     })
   } finally {
-    answered.abort()
+    responded.abort()
   }
 }
 
 async function showProgress(admin: AdminAccess, { after, report }: ActivationOptions, signal: AbortSignal) {
   await clock.sleep(intervalMs, signal)
   while (!signal.aborted) {
-    const state = await look<KeyringReport>(admin, '/keyring', signal)
+    const state = await poll<KeyringReport>(admin, '/keyring', signal)
     if (state?.activation) report(describeProgress(state.activation))
     else if (state && state.position > after) report('Waiting for the nodes')
     await clock.sleep(intervalMs, signal)
@@ -81,9 +85,9 @@ async function showProgress(admin: AdminAccess, { after, report }: ActivationOpt
 async function waitForEnd(admin: AdminAccess, options: ActivationOptions, reason: string): Promise<number> {
   const { id, after, patienceMs, report } = options
   let seenAtMs = clock.monotonic()
-  // Behind a load balancer, another node may answer, which knows of the activation only after its commit.
+  // Behind a load balancer, another node may respond, which sees the activation only after its commit.
   while (true) {
-    const state = await look<KeyringReport>(admin, '/keyring')
+    const state = await poll<KeyringReport>(admin, '/keyring')
     if (state && state.position > after && state.active === id) return state.position
     if (state?.activation) seenAtMs = clock.monotonic()
     else if (clock.monotonic() - seenAtMs >= patienceMs) break
@@ -103,7 +107,7 @@ async function waitForNodes(
   const endMs = clock.monotonic() + patienceMs
   let delivery: Delivery = { applied: 0, nodes: 1, lagging: [] }
   while (true) {
-    const page = await look<{ data: readonly Member[] }>(admin, '/cluster/positions')
+    const page = await poll<{ data: readonly Member[] }>(admin, '/cluster/positions')
     if (page) delivery = deliveryAt(position, page.data)
     if (delivery.applied === delivery.nodes || clock.monotonic() >= endMs) return delivery
     report('Waiting for the nodes')
@@ -117,10 +121,10 @@ function deliveryAt(position: number, members: readonly Member[]): Delivery {
   return { applied: present.length - lagging.length, nodes: present.length, lagging }
 }
 
-/** Returns undefined after any failure, since waiting writes can keep a node too busy to answer. */
-async function look<Body>(admin: AdminAccess, path: string, stop?: AbortSignal): Promise<Body | undefined> {
-  const signal = AbortSignal.any([AbortSignal.timeout(lookLimitMs), ...(stop ? [stop] : [])])
-  return askAdmin(admin, path, { signal }).then(
+/** Returns undefined after any failure, since waiting writes can keep a node too busy to respond. */
+async function poll<Body>(admin: AdminAccess, path: string, stop?: AbortSignal): Promise<Body | undefined> {
+  const signal = AbortSignal.any([AbortSignal.timeout(pollLimitMs), ...(stop ? [stop] : [])])
+  return callAdmin(admin, path, { signal }).then(
     ({ body }) => body as Body,
     () => undefined,
   )

@@ -10,7 +10,8 @@ export abstract class DatastoreCommand extends TroopCommand {
   static override hidden = true
 
   /**
-   * A running node may have been started with a `kong.conf` that names another datastore, so its flags count.
+   * A running node may have been started with a `kong.conf` that selects another datastore, so the variables
+   * that it was started with are applied.
    */
   protected async withDatastore<T>(use: (schema: DatastoreSchema, config: Config) => Promise<T>): Promise<T> {
     const node = await NodeClient.findHere((await loadConfig()).config.working_dir)

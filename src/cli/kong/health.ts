@@ -1,4 +1,4 @@
-// `kong health`: asks the node whether it serves.
+// `kong health`: checks whether the node is serving.
 import { resolve } from 'node:path'
 import { systemClock } from '../../base/clock.ts'
 import { isServing } from '../../node/control/readiness.ts'
@@ -20,7 +20,7 @@ export async function requireHealthy(): Promise<string> {
 }
 
 /**
- * Reading the settings costs more than the rest of the check, so the directory of the environment is tried
+ * Reading the settings costs more than the rest of the check, so the directory from the environment is tried
  * first.
  */
 async function* workingDirs(): AsyncGenerator<string> {

@@ -1,4 +1,4 @@
-// Parses the words after `kong`. The flags are Kong 3.9's, and every command accepts all of them.
+// Parses the arguments after `kong`. The flags are Kong 3.9's, and every command accepts all of them.
 import { parseArgs } from 'node:util'
 import { describeError } from '../../base/errors.ts'
 import { KongCommandRefused } from '../errors.ts'
@@ -34,7 +34,7 @@ export interface Invocation {
   /** The command, its subcommand and its arguments. */
   readonly words: readonly string[]
   readonly flags: ReturnType<typeof parseArgs<{ options: typeof options }>>['values']
-  /** The words from the first operator of a shell on. Their flags belong to another command. */
+  /** The arguments from the first shell operator onward. Their flags belong to another command. */
   readonly ignored: readonly string[]
 }
 

@@ -4,11 +4,11 @@ import { systemClock } from '../../base/clock.ts'
 import { describeError, TroopError } from '../../base/errors.ts'
 import { kongVersion, packageVersion } from '../../base/os/version.ts'
 import { Printer } from '../printer.ts'
+import { systemCommandContext } from './command-context.ts'
 import { type Invocation, parseInvocation } from './invocation.ts'
-import { systemSurroundings } from './surroundings.ts'
 import { translate, translatedCommands, variablesOf } from './translation.ts'
 
-/** Runs `troop` with these words in this process, and sets the exit code. */
+/** Runs `troop` with these arguments in this process, and sets the exit code. */
 type RunTroop = (words: readonly string[]) => Promise<void>
 
 /** Prints errors and sets `process.exitCode`, like the commands of `troop`. */
@@ -40,7 +40,7 @@ async function run(invocation: Invocation, runTroop: RunTroop, printer: Printer)
     const { requireHealthy } = await import('./health.ts')
     output.plain(`Kong is healthy at ${await requireHealthy()}`)
   } else {
-    const { words, warning, delayMs } = await translate(invocation, systemSurroundings)
+    const { words, warning, delayMs } = await translate(invocation, systemCommandContext)
     if (warning) printer.line('warn', warning)
     if (delayMs) await systemClock.sleep(delayMs)
     await runTroop(words)

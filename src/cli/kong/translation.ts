@@ -1,19 +1,19 @@
-// Translates a command of Kong into one of Troop. docs/reference/kong-commands.md has the table.
+// Translates a `kong` command into a `troop` command. docs/reference/kong-commands.md has the table.
 import { resolve } from 'node:path'
 import { KongCommandRefused } from '../errors.ts'
 import type { Invocation } from './invocation.ts'
 
-/** The facts that a translation depends on, besides its words. */
-export interface Surroundings {
+/** The facts that a translation depends on, besides its arguments. */
+export interface CommandContext {
   /** False with Kong's `nginx_daemon = off`. */
   isDaemon(): Promise<boolean>
   isRunning(): Promise<boolean>
   /** True if standard input is a terminal. */
-  readonly canAsk: boolean
+  readonly canPrompt: boolean
 }
 
 export interface Translation {
-  /** The words after `troop`. */
+  /** The arguments after `troop`. */
   readonly words: readonly string[]
   /** Time to wait before the command runs. */
   readonly delayMs?: number
@@ -22,7 +22,7 @@ export interface Translation {
 
 type Translate = (
   given: { readonly files: readonly string[]; readonly flags: Invocation['flags'] },
-  surroundings: Surroundings,
+  context: CommandContext,
 ) => Translation | Promise<Translation>
 
 const foreground = { words: ['start', '--foreground'] }
@@ -37,8 +37,8 @@ const migrate: Translate = () => migration
 const commands: Readonly<Record<string, Translate>> = {
   'docker-start': () => foreground,
   start,
-  restart: async (given, surroundings) =>
-    (await surroundings.isRunning()) ? { words: ['restart'] } : start(given, surroundings),
+  restart: async (given, context) =>
+    (await context.isRunning()) ? { words: ['restart'] } : start(given, context),
   reload: () => ({ words: ['reload'] }),
   stop: () => ({ words: ['stop'] }),
   quit: ({ flags: { timeout, wait = '0' } }) => ({
@@ -55,9 +55,9 @@ const commands: Readonly<Record<string, Translate>> = {
   'migrations finish': migrate,
   'migrations list': () => ({ words: ['migrations', 'list', '--exit-code'] }),
   'migrations status': () => ({ words: ['migrations', 'list', '--json'] }),
-  'migrations reset': ({ flags }, { canAsk }) => {
+  'migrations reset': ({ flags }, { canPrompt }) => {
     if (flags.yes) return { words: ['migrations', 'reset', '--yes'] }
-    if (canAsk) return { words: ['migrations', 'reset'] }
+    if (canPrompt) return { words: ['migrations', 'reset'] }
     throw new KongCommandRefused(
       'nothing was reset, because there is no terminal for the confirmation prompt',
       'add --yes',
@@ -75,11 +75,8 @@ const commands: Readonly<Record<string, Translate>> = {
 
 export const translatedCommands: readonly string[] = Object.keys(commands)
 
-/** @throws {KongCommandRefused} if Troop has no equal, or if the command could do harm */
-export async function translate(
-  { words, flags }: Invocation,
-  surroundings: Surroundings,
-): Promise<Translation> {
+/** @throws {KongCommandRefused} if Troop has no equivalent, or if the command could do harm */
+export async function translate({ words, flags }: Invocation, context: CommandContext): Promise<Translation> {
   const [first = '', second = ''] = words
   const hasSubcommands = translatedCommands.some((name) => name.startsWith(`${first} `))
   const name = hasSubcommands ? `${first} ${second.replace(/^(db|gen)-/, '$1_')}`.trim() : first
@@ -92,11 +89,11 @@ export async function translate(
       'move its rules to routes and plugins, and remove --nginx-conf',
     )
   }
-  return (commands[name] as Translate)({ files: words.slice(2), flags }, surroundings)
+  return (commands[name] as Translate)({ files: words.slice(2), flags }, context)
 }
 
 /**
- * The variables that make the loader of the settings read the same sources as Kong
+ * The variables that make the settings loader read the same sources as Kong
  * (kong/conf_loader/init.lua).
  */
 export function variablesOf({ words, flags }: Invocation): Record<string, string> {

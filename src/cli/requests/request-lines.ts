@@ -1,4 +1,4 @@
-// Prints the records of requests: a line for `troop tail`, and a table or a whole record for
+// Prints the records of requests: a line for `troop tail`, and a table or a full record for
 // `troop failures`.
 
 import { shortNodeName } from '../../base/node-name.ts'
@@ -6,7 +6,7 @@ import { escapeControls } from '../../base/text.ts'
 import type { RejectionList } from '../../reports/cluster-activity.ts'
 import { adviceFor, causeOf, violationOf } from '../../reports/request-failure.ts'
 import { type LoggedRequest, listedMax, loggedRequestOf } from '../../reports/request-record.ts'
-import { tookCell } from '../cells.ts'
+import { durationCell } from '../cells.ts'
 import { localDate, localTime } from '../config/moment.ts'
 import type { Paint } from '../printer.ts'
 import { type Column, pairLines, tableLines, unknownCell } from '../table.ts'
@@ -25,8 +25,8 @@ export function tailLine(request: LoggedRequest, paint: Paint): string {
     requestCell(request),
     user ?? unknownCell,
     target ?? unknownCell,
-    tookCell(duration_ms),
-    ...(isError ? [whyOf(request), request_id, violation].filter(Boolean) : []),
+    durationCell(duration_ms),
+    ...(isError ? [reasonOf(request), request_id, violation].filter(Boolean) : []),
   ].join('  ')
 }
 
@@ -34,13 +34,13 @@ export function tailLine(request: LoggedRequest, paint: Paint): string {
  * Returns the requests in the order of their `time`, which is their end. The Admin API orders them by
  * arrival.
  */
-export function inOrderOfEnd(records: RejectionList['data']): LoggedRequest[] {
+export function sortByEndTime(records: RejectionList['data']): LoggedRequest[] {
   const requests = records.map((record) => loggedRequestOf(record, record.node)).reverse()
   return requests.sort((one, other) => Date.parse(one.time) - Date.parse(other.time))
 }
 
-/** Returns a sentence if a node may keep more requests than it has listed. */
-export function cutNotice(records: RejectionList['data']): string | undefined {
+/** Returns a message if a node may keep more requests than it has listed. */
+export function truncationNotice(records: RejectionList['data']): string | undefined {
   const lists = Map.groupBy(records, ({ node, status }) => `${node} ${status >= 500}`)
   if ([...lists.values()].every(({ length }) => length < listedMax)) return undefined
   return (
@@ -59,7 +59,7 @@ export function failureTable(requests: readonly LoggedRequest[], paint: Paint): 
     { title: 'time', cell: ({ time }) => timestampOf(time).slice(5, 19) },
     { title: 'request id', cell: ({ request_id }) => request_id ?? unknownCell },
     { title: 'status', cell: (request) => statusCell(request, paint) },
-    { title: 'why', cell: (request) => whyOf(request) || unknownCell },
+    { title: 'why', cell: (request) => reasonOf(request) || unknownCell },
     ...(requests.some(violationOf) ? [violation] : []),
     { title: 'target', cell: ({ target }) => target ?? unknownCell },
     { title: 'consumer', cell: ({ user }) => user ?? unknownCell },
@@ -86,7 +86,7 @@ export function recordLines(record: RejectionList['data'][number], paint: Paint,
     reason: request.reason,
     operation: request.operation,
     violation: request.violation,
-    duration: request.duration_ms === undefined ? undefined : tookCell(request.duration_ms),
+    duration: request.duration_ms === undefined ? undefined : durationCell(request.duration_ms),
     node: nodeCell(record.node),
     position: request.position,
     'trace id': request.trace_id,
@@ -100,7 +100,7 @@ export function recordLines(record: RejectionList['data'][number], paint: Paint,
   ]
 }
 
-/** A data plane chooses its own name. */
+/** Escapes control characters, since a data plane chooses its own name. */
 export function nodeCell(name: string): string {
   return escapeControls(shortNodeName(name))
 }
@@ -113,7 +113,7 @@ function requestCell({ method, host, uri }: LoggedRequest): string {
   return `${method} ${host}${uri}`
 }
 
-function whyOf({ plugin, reason }: LoggedRequest): string {
+function reasonOf({ plugin, reason }: LoggedRequest): string {
   return [plugin, reason].filter(Boolean).join(':')
 }
 

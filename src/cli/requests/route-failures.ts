@@ -1,14 +1,14 @@
 // Adds to `troop explain` why the last requests of a route have failed, which the configuration alone cannot
-// tell.
+// show.
 import type { RejectionList, Traffic } from '../../reports/cluster-activity.ts'
 import type { Reference } from '../../reports/request-explanation.ts'
 import { adviceFor, causeOf } from '../../reports/request-failure.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
-import { type AdminAccess, askAdmin, withQuery } from '../admin-client.ts'
+import { type AdminAccess, callAdmin, withQuery } from '../admin-client.ts'
 import { agoCell } from '../cells.ts'
 import { wrapped } from '../wrap.ts'
 
-/** `troop explain --json` adds these members to its output. */
+/** `troop explain --json` adds these fields to its output. */
 export interface RouteFailures {
   /** All failed requests of the last five minutes, from the counters. */
   readonly recent_errors: number
@@ -24,7 +24,7 @@ interface RecentFailure {
   readonly last_at: number
 }
 
-/** An older failure says little about the next request. */
+/** An older failure is of little relevance to the next request. */
 const recentMs = 5 * 60_000
 
 /**
@@ -36,13 +36,13 @@ export async function readRouteFailures(
   route: string,
   nowMs: number,
 ): Promise<RouteFailures | undefined> {
-  // Nodes before 0.5.0 know no filter.
-  const { body } = await askAdmin(admin, '/cluster/refusals?service_errors=true')
+  // Nodes before 0.5.0 do not support filters.
+  const { body } = await callAdmin(admin, '/cluster/refusals?service_errors=true')
   const failed = (body as RejectionList).data.filter(
     (request) => request.route?.id === route && request.status >= 500 && nowMs - request.at < recentMs,
   )
   if (failed.length === 0) return undefined
-  const { recent } = (await askAdmin(admin, withQuery('/cluster/traffic', { route }))).body as Traffic
+  const { recent } = (await callAdmin(admin, withQuery('/cluster/traffic', { route }))).body as Traffic
   return {
     // The counters leave out the quietest routes of a large gateway.
     recent_errors: Math.max(recent.errors, failed.length),

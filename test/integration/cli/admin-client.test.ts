@@ -3,7 +3,7 @@ import { createServer, type Server, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
-import { askAdmin, namedAdmin, streamFromAdmin } from '../../../src/cli/admin-client.ts'
+import { adminAtUrl, callAdmin, streamFromAdmin } from '../../../src/cli/admin-client.ts'
 import type { AdminFailed } from '../../../src/cli/errors.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
@@ -26,7 +26,7 @@ describe('the hint of a command with --admin', () => {
 
   function hintFor(admin: string, token = ''): Promise<string | undefined> {
     process.env.TROOP_ADMIN_TOKEN = token
-    return askAdmin(namedAdmin(admin), '/').then(
+    return callAdmin(adminAtUrl(admin), '/').then(
       () => 'no error',
       (error: AdminFailed) => error.hint,
     )
@@ -59,7 +59,7 @@ describe('a stream of the Admin API', () => {
 
   async function open() {
     clock = new ManualClock()
-    const admin = namedAdmin(`127.0.0.1:${(server.address() as AddressInfo).port}`)
+    const admin = adminAtUrl(`127.0.0.1:${(server.address() as AddressInfo).port}`)
     const question = { signal: new AbortController().signal, sinceVersion: '0.5.0' }
     const stream = streamFromAdmin(admin, '/', question, clock)
     /** Resolves with the name of the next event, or with the message of the error. */

@@ -1,12 +1,12 @@
 import { expect } from 'chai'
-import { askAdmin } from '../../../src/cli/admin-client.ts'
+import { callAdmin } from '../../../src/cli/admin-client.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 
 describe('an answer of the Admin API that is cut short', () => {
   it('names the closed connection @slow', async () => {
     const node = await new Upstream().start()
     node.answer = ({ socket }, response) => void response.write('\n', () => socket.end())
-    const outcome = await askAdmin({ url: node.url, token: undefined }, '/').catch(String)
+    const outcome = await callAdmin({ url: node.url, token: undefined }, '/').catch(String)
     await node.stop()
     expect(outcome).to.include('the connection closed early')
   })

@@ -7,7 +7,7 @@ import { expect } from 'chai'
 import { rejectionReport } from '../../../src/admin/declarative/configuration.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { askAdmin } from '../../../src/cli/admin-client.ts'
+import { callAdmin } from '../../../src/cli/admin-client.ts'
 import { localUser } from '../../../src/node/control/local-user.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { CommandLine, type Ran } from '../../support/cli/command-line.ts'
@@ -285,7 +285,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
       const { listeners } = (await line.status()).status
       proxy = listeners.proxy_listen
       for (const name of ['port', 'gone', 'locked', 'opened', 'harmless', 'stopped']) {
-        await askAdmin({ url: `http://${listeners.admin_listen}`, token: 'secret' }, '/config/apply', {
+        await callAdmin({ url: `http://${listeners.admin_listen}`, token: 'secret' }, '/config/apply', {
           body: { files: [{ name, text: fileOf(name) }], tags: [name] },
         })
       }

@@ -6,7 +6,7 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
-import { usualPorts } from '../../../src/cli/dev/usual-ports.ts'
+import { defaultPorts } from '../../../src/cli/dev/default-ports.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { serverPlace } from '../../support/datastore/postgres.ts'
 import { guidesForNpmStart } from '../../support/manual/guides.ts'
@@ -34,7 +34,7 @@ describe('the cluster of `npm start`', () => {
     home = place.root
     const env = { PATH: process.env.PATH, HOME: home }
     // `troop dev` takes a free port in place of the usual one if a listener's variable is set.
-    const listeners = Object.keys(usualPorts(1, 'traditional')).map((variable) => [variable, '127.0.0.1:0'])
+    const listeners = Object.keys(defaultPorts(1, 'traditional')).map((variable) => [variable, '127.0.0.1:0'])
     dev = new RunningProgram(process.execPath, [troopProgram, 'dev'], {
       ...env,
       ...Object.fromEntries(listeners),
@@ -67,7 +67,7 @@ describe('the cluster of `npm start`', () => {
 
   async function recordPorts(number: number): Promise<void> {
     const settings = await readDevFile(`node-${number}/settings.sh`)
-    for (const [variable, usual] of Object.entries(usualPorts(number, 'traditional')))
+    for (const [variable, usual] of Object.entries(defaultPorts(number, 'traditional')))
       ports[usual] = Number(new RegExp(`${variable}=127.0.0.1:(\\d+)`).exec(settings)?.[1])
   }
 

@@ -1,6 +1,6 @@
 // What `troop tail` and `troop failures` print of requests.
 import { expect } from 'chai'
-import { cutNotice, inOrderOfEnd, tailLine } from '../../../src/cli/requests/request-lines.ts'
+import { sortByEndTime, tailLine, truncationNotice } from '../../../src/cli/requests/request-lines.ts'
 import { recordOf } from '../../../src/proxy/stats/ended-request.ts'
 import { loggedRequestOf } from '../../../src/reports/request-record.ts'
 import { endedRequest } from '../../support/proxy/ended-request.ts'
@@ -36,12 +36,12 @@ describe('the lines of requests', () => {
   it('are in the order of the times that they show', () => {
     const slow = recordAt('a', 504, 'orders', { durationMs: 60_000 })
     const quick = recordAt('a', 502)
-    expect(inOrderOfEnd([quick, slow]).map(({ status }) => status)).to.deep.equal([502, 504])
+    expect(sortByEndTime([quick, slow]).map(({ status }) => status)).to.deep.equal([502, 504])
   })
 
   it('say when a node has listed as many as it may', () => {
     const list = (count: number, node: string) => Array(count).fill(recordAt(node, 502))
-    expect(cutNotice([...list(99, 'a'), ...list(99, 'b')])).to.equal(undefined)
-    expect(cutNotice([...list(1, 'a'), ...list(100, 'b')])).to.include('at most 100')
+    expect(truncationNotice([...list(99, 'a'), ...list(99, 'b')])).to.equal(undefined)
+    expect(truncationNotice([...list(1, 'a'), ...list(100, 'b')])).to.include('at most 100')
   })
 })

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { adviceOnFlags, meantCommands } from '../../../src/cli/suggestions.ts'
+import { adviceOnFlags, suggestCommands } from '../../../src/cli/suggestions.ts'
 
 describe('suggestions of the command line', () => {
   const ids = [
@@ -15,15 +15,15 @@ describe('suggestions of the command line', () => {
   const flags = { 'dry-run': {}, tags: {}, config: {} }
 
   it('name a command in its own topic', () => {
-    expect(meantCommands('apply', '', ids)).to.deep.equal(['troop config apply'])
-    expect(meantCommands('list', '', ids)).to.deep.equal(['troop users list', 'troop keyring list'])
-    expect(meantCommands('undo', 'config:', ids)).to.deep.equal(['troop undo'])
+    expect(suggestCommands('apply', '', ids)).to.deep.equal(['troop config apply'])
+    expect(suggestCommands('list', '', ids)).to.deep.equal(['troop users list', 'troop keyring list'])
+    expect(suggestCommands('undo', 'config:', ids)).to.deep.equal(['troop undo'])
   })
 
   it('correct a mistyped command within its topic, and guess no other', () => {
-    expect(meantCommands('stauts', '', ids)).to.deep.equal(['status'])
-    expect(meantCommands('aply', 'config:', ids)).to.deep.equal(['apply'])
-    expect(meantCommands('foo', '', ids)).to.deep.equal([])
+    expect(suggestCommands('stauts', '', ids)).to.deep.equal(['status'])
+    expect(suggestCommands('aply', 'config:', ids)).to.deep.equal(['apply'])
+    expect(suggestCommands('foo', '', ids)).to.deep.equal([])
   })
 
   it('correct a mistyped flag, and guess no other', () => {

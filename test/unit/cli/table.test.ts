@@ -1,6 +1,6 @@
 import { styleText } from 'node:util'
 import { expect } from 'chai'
-import { agoCell, countCell, statusCell, tookCell } from '../../../src/cli/cells.ts'
+import { agoCell, countCell, durationCell, statusCell } from '../../../src/cli/cells.ts'
 import { type Column, tableLines } from '../../../src/cli/table.ts'
 
 describe('a table', () => {
@@ -36,7 +36,7 @@ describe('a cell', () => {
     const shown = [
       0, 0.44, 9.94, 9.96, 99.4, 999.4, 999.6, 9949, 9951, 119_999, 120_000, 7_199_999, 7_200_000,
     ]
-    expect(shown.map(tookCell)).to.deep.equal([
+    expect(shown.map(durationCell)).to.deep.equal([
       '0.0 ms',
       '0.4 ms',
       '9.9 ms',
@@ -65,7 +65,7 @@ describe('a cell', () => {
 
   it('is never empty', () => {
     for (const unknown of [null, undefined])
-      expect([countCell(unknown), tookCell(unknown), agoCell(unknown)]).to.deep.equal(['-', '-', '-'])
+      expect([countCell(unknown), durationCell(unknown), agoCell(unknown)]).to.deep.equal(['-', '-', '-'])
     expect(countCell(0)).to.equal('0')
   })
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { compareCopies } from '../../../../src/cli/cluster/copy-verdicts.ts'
+import { compareCopies } from '../../../../src/cli/cluster/copy-results.ts'
 import { ControlUnknown } from '../../../../src/node/control/errors.ts'
 import { type CopyStep, notCompared } from '../../../../src/reports/copy-comparison.ts'
 

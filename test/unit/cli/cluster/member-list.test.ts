@@ -31,14 +31,14 @@ describe('the member list', () => {
 
   it('does not count a node on a longer history than the log among those that agree', () => {
     const members = [member('gw-1'), member('gw-2', { applied: 40, lag: null })]
-    expect(agreementOf(members).sentence).to.equal(
+    expect(agreementOf(members).summary).to.equal(
       '1 of 2 nodes agree. gw-2 has changes that are missing from the database.',
     )
   })
 
   it('names a node on a longer history also while no other node has every change', () => {
     const members = [member('gw-1', { applied: 10, lag: 2 }), member('gw-2', { applied: 40, lag: null })]
-    expect(agreementOf(members).sentence).to.equal(
+    expect(agreementOf(members).summary).to.equal(
       '0 of 2 nodes agree. gw-1 is missing 2 changes, gw-2 has changes that are missing from the database.',
     )
   })
@@ -52,7 +52,7 @@ describe('the member list', () => {
       member('gw-5', { zone: 'fra', status: 'left' }),
       member('old'),
     ]
-    expect(agreementOf(members).sentence).to.equal(
+    expect(agreementOf(members).summary).to.equal(
       '2 of 5 nodes agree. Zone fra has failed (2 nodes, last seen 3 s ago). gw-2 has failed, last seen 3 s ago.',
     )
     expect(
@@ -63,7 +63,7 @@ describe('the member list', () => {
     expect(memberReport(members, { paint, width: 100 }).join()).not.to.include('force-leave gw-3')
     const report = memberReport([member('gw-1'), failed('gw-3', 'fra')], { paint, width: 80 })
     expect(report.find((line) => line.includes('bring it back'))).to.have.length.at.most(80)
-    expect(agreementOf(lost).sentence).not.to.include('Zone')
+    expect(agreementOf(lost).summary).not.to.include('Zone')
   })
 
   it('shows roles, and stays short when hundreds of data planes on one host fail', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { brokenLinks, brokenSentences, reachLines } from '../../../../src/cli/cluster/reach-matrix.ts'
+import { brokenLinkMessages, brokenLinks, reachLines } from '../../../../src/cli/cluster/reach-matrix.ts'
 import type { NodeReachability } from '../../../../src/reports/node-reports.ts'
 
 const paint = (_: unknown, text: string) => text
@@ -74,6 +74,6 @@ describe('the sentences about broken links', () => {
       { from: name, to: 'c_long', why: 'no connection to it' },
       { from: 'c_long', to: name, why: 'it could not be asked: no connection to it' },
     ])
-    expect(brokenSentences(broken, names)).to.deep.equal(['a, b cannot reach c: no connection to it'])
+    expect(brokenLinkMessages(broken, names)).to.deep.equal(['a, b cannot reach c: no connection to it'])
   })
 })

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { maskedForOlder } from '../../../../src/cli/config/older-plans.ts'
+import { maskForOlderNodes } from '../../../../src/cli/config/older-plans.ts'
 
 describe('the plan of an older node', () => {
   const fields = {
@@ -18,7 +18,7 @@ describe('the plan of an older node', () => {
   } as const
   const fieldsFrom = (version: string, show_secrets = false) => {
     const headers = new Headers({ Server: `troop/${version}` })
-    return maskedForOlder([change], headers, { show_secrets, environment: { A: 'a-variable' } })[0]?.fields
+    return maskForOlderNodes([change], headers, { show_secrets, environment: { A: 'a-variable' } })[0]?.fields
   }
 
   it('has its texts of plugins and variables masked by the command', () => {

@@ -1,23 +1,23 @@
 import { expect } from 'chai'
 import { undoRejectionReport } from '../../../../src/admin/declarative/configuration.ts'
 import {
-  parseUndone,
+  formatUndoSelection,
+  parseUndoSelection,
   type UndoFilters,
   undoneLines,
-  wordsOfUndone,
-} from '../../../../src/cli/config/undo-words.ts'
+} from '../../../../src/cli/config/undo-text.ts'
 
 const unset: UndoFilters = { since: undefined, until: undefined, by: undefined, tags: undefined }
 
 describe('the words of troop undo', () => {
   it('keep the filters in the command that repeats an undo', () => {
     const filters = { ...unset, by: 'deck ci', tags: 'a,b' }
-    expect(wordsOfUndone(parseUndone('3..9', undefined, filters))).to.equal(
+    expect(formatUndoSelection(parseUndoSelection('3..9', undefined, filters))).to.equal(
       "3..9 --by 'deck ci' --tags 'a,b'",
     )
-    expect(wordsOfUndone(parseUndone(undefined, undefined, { ...filters, since: 2, until: 9 }))).to.equal(
-      "--since 2 --until 9 --by 'deck ci' --tags 'a,b'",
-    )
+    expect(
+      formatUndoSelection(parseUndoSelection(undefined, undefined, { ...filters, since: 2, until: 9 })),
+    ).to.equal("--since 2 --until 9 --by 'deck ci' --tags 'a,b'")
   })
 
   it('are refused if they could choose more than was meant', () => {
@@ -30,7 +30,10 @@ describe('the words of troop undo', () => {
       ['7', undefined, { until: 9 }],
       ['route', 'orders', { by: 'deck' }],
     ] as const)
-      expect(() => parseUndone(change, name, { ...unset, ...filters }), JSON.stringify(filters)).to.throw(/./)
+      expect(
+        () => parseUndoSelection(change, name, { ...unset, ...filters }),
+        JSON.stringify(filters),
+      ).to.throw(/./)
   })
 
   it('name each author of a long range', () => {

@@ -31,7 +31,7 @@ describe('status of a local cluster', () => {
       return members
     },
   })
-  const look = (overview: Overview) => overview.look(new AbortController().signal)
+  const look = (overview: Overview) => overview.poll(new AbortController().signal)
 
   it('asks the first node that responds, and the same one next time', async () => {
     const overview = new Overview([nodeOf(1, 'a'), nodeOf(2, 'b')])

@@ -2,8 +2,8 @@ import { expect } from 'chai'
 import { parseInvocation } from '../../../../src/cli/kong/invocation.ts'
 import { type Translation, translate, variablesOf } from '../../../../src/cli/kong/translation.ts'
 
-async function translated(line: string, { isDaemon = true, isRunning = false, canAsk = false } = {}) {
-  const surroundings = { isDaemon: async () => isDaemon, isRunning: async () => isRunning, canAsk }
+async function translated(line: string, { isDaemon = true, isRunning = false, canPrompt = false } = {}) {
+  const surroundings = { isDaemon: async () => isDaemon, isRunning: async () => isRunning, canPrompt }
   return translate(parseInvocation(line.split(' ')), surroundings)
 }
 
@@ -62,7 +62,7 @@ describe('the commands of kong', () => {
   it('reset only with a yes of their own, or after a question at a terminal', async () => {
     for (const rest of ['', ' -f', ' && kong migrations bootstrap -y'])
       expect(await refusalOf(`migrations reset${rest}`)).to.include('nothing was reset')
-    expect(wordsOf(await translated('migrations reset', { canAsk: true }))).to.equal('migrations reset')
+    expect(wordsOf(await translated('migrations reset', { canPrompt: true }))).to.equal('migrations reset')
   })
 
   it('run only the first of several commands that no shell has split', async () => {

@@ -1,4 +1,4 @@
-// Words for a node's datastore and local copy, and for the last time that it confirmed its state.
+// Describes a node's datastore and local copy, and when it last confirmed that it is up to date.
 import type { NodeStatus } from '../node/control/control.ts'
 import type { CopyState } from '../reports/copy-state.ts'
 import { agoCell, spanCell } from './cells.ts'
@@ -14,7 +14,7 @@ export function describeFreshness(freshnessMs: number | null): string {
   return freshnessMs === null ? 'not confirmed since it loaded' : `last confirmed ${agoCell(freshnessMs)}`
 }
 
-/** The fault of a server that answers has a line of its own. */
+/** If the server responds but has an error, the details are printed on a separate line. */
 export function describeDatastore({ datastore, datastoreAnswers, datastoreFault, link }: NodeStatus): string {
   if (link?.failure) return `${datastore}, no link`
   if (datastoreFault) return `${datastore}, ${datastoreAnswers ? 'takes no changes' : 'cannot be used'}`

@@ -1,7 +1,7 @@
-// The facts about this process and machine that the translation of a command asks for.
-import type { Surroundings } from './translation.ts'
+// The facts about this process and machine that are needed to translate a `kong` command.
+import type { CommandContext } from './translation.ts'
 
-export const systemSurroundings: Surroundings = {
+export const systemCommandContext: CommandContext = {
   async isDaemon() {
     const { readKongSources } = await import('../../settings/kong-env/sources.ts')
     const { variables } = await readKongSources(process.env, process.cwd())
@@ -13,7 +13,7 @@ export const systemSurroundings: Surroundings = {
     const { NodeClient } = await import('../../node/host/node-client.ts')
     return (await NodeClient.find((await loadForRunningNode()).config.working_dir)) !== undefined
   },
-  get canAsk() {
+  get canPrompt() {
     return process.stdin.isTTY === true
   },
 }

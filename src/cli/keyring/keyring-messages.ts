@@ -1,4 +1,4 @@
-// The sentences of `troop keyring`.
+// The output messages of `troop keyring`.
 import { joinWithAnd } from '../../base/list.ts'
 import { shortNodeName } from '../../base/node-name.ts'
 import type { ActivationReport, KeyReport, KeyringReport } from '../../reports/keyring.ts'
@@ -33,7 +33,7 @@ function stateOf(isActive: boolean, neededUntil: number | null): string {
   return neededUntil === null ? 'unused' : 'needed'
 }
 
-/** Continues `the key … is`. The text is empty if all registered nodes have the key. */
+/** Returns the end of the message `the key … is`. It is empty if all registered nodes have the key. */
 export function nodesWithout({ keys, nodes, unanswered }: KeyringReport, id: string): string {
   const holders = keys.find((key) => key.id === id)?.nodes ?? []
   const lacking = nodes.filter((name) => !holders.includes(name) && !unanswered.includes(name))
@@ -46,7 +46,7 @@ export function describeProgress({ done, rows }: ActivationReport): string {
   return rows === null ? 'Waiting for open writes' : `Rewriting, ${done} of ${rows} entities`
 }
 
-/** The lines before the question. */
+/** The lines before the confirmation prompt. */
 export function planLines({ rows }: KeyringReport, id: string | null): string[] {
   const subject = `the secrets of ${rows} ${rows === 1 ? 'entity' : 'entities'}`
   return [
@@ -61,28 +61,28 @@ export function planLines({ rows }: KeyringReport, id: string | null): string[] 
 }
 
 /**
- * Says what an activation has left as it was.
- * @param former  the key that was active before
+ * Lists the places where an activation has left secrets in their earlier form.
+ * @param previous  the key that was active before
  */
 export function remainderLines(
-  former: string | null,
+  previous: string | null,
   id: string | null,
   {
     position,
     cluster_key_replaced,
   }: { readonly position: number; readonly cluster_key_replaced: boolean | null },
 ): string[] {
-  const keepsPrevious = former !== null && former !== id
+  const keepsPrevious = previous !== null && previous !== id
   const clusterKey = cluster_key_replaced === null ? 'may not have been' : 'was not'
   return [
     '',
-    headingOf(former, id),
+    headingOf(previous, id),
     `  - change log events before change ${position}, and the Postgres data files`,
     '  - copy-set-aside/ in the working_dir of each node',
     '  - older dumps, backups and WAL archives',
     'To erase them, follow docs/reference/erasure.md. This deletes the history.',
     ...(keepsPrevious
-      ? [`Until then, keep ${former} in keyring_keys, and keep a copy for as long as you keep those dumps.`]
+      ? [`Until then, keep ${previous} in keyring_keys, and keep a copy for as long as you keep those dumps.`]
       : []),
     ...(cluster_key_replaced
       ? []
@@ -90,8 +90,8 @@ export function remainderLines(
   ]
 }
 
-function headingOf(former: string | null, id: string | null): string {
-  if (former === null) return 'Earlier secrets remain in plaintext in:'
-  if (former === id) return 'Secrets that were written with SQL remain in plaintext in:'
-  return `Earlier secrets remain encrypted with the key ${former} in:`
+function headingOf(previous: string | null, id: string | null): string {
+  if (previous === null) return 'Earlier secrets remain in plaintext in:'
+  if (previous === id) return 'Secrets that were written with SQL remain in plaintext in:'
+  return `Earlier secrets remain encrypted with the key ${previous} in:`
 }

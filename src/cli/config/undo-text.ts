@@ -1,4 +1,5 @@
-// Reads the arguments of `troop undo`, and words the parts of its plan that the plan of a file lacks.
+// Parses the arguments of `troop undo`, and formats the parts of its plan that an ordinary apply plan does
+// not have.
 import { Errors } from '@oclif/core'
 import { joinWithAnd, splitList } from '../../base/list.ts'
 import type { Moment } from '../../reports/configuration-change.ts'
@@ -7,7 +8,7 @@ import { agoCell } from '../cells.ts'
 import { shellWord } from '../dev/shell.ts'
 import type { Paint } from '../printer.ts'
 
-/** A longer range is told by its ends and its authors. */
+/** A longer range is summarized by its first and last change and its authors. */
 const listedMax = 10
 
 /** The flags that `troop history` has, too. */
@@ -18,12 +19,12 @@ export interface UndoFilters {
   readonly tags: string | undefined
 }
 
-export function parseUndone(
+export function parseUndoSelection(
   change: string | undefined,
   name: string | undefined,
   { since, until, by, tags }: UndoFilters,
 ): Partial<UndoRequest> {
-  // An unset variable in a script must not choose the changes of everybody.
+  // An unset variable in a script must not select everyone's changes.
   if (by === '' || (tags !== undefined && splitList(tags).length === 0))
     throw new Errors.CLIError(`--${by === '' ? 'by' : 'tags'}: expected a value`)
   const filters = { ...(by && { actor: by }), ...(tags && { tags: splitList(tags) }) }
@@ -41,8 +42,8 @@ export function parseUndone(
   throw new Errors.CLIError('--by and --tags require --since or a range such as 10428..10432')
 }
 
-/** Returns the words after `troop undo` that choose the same changes of a range again. */
-export function wordsOfUndone({ position, since, until, actor, tags }: Partial<UndoRequest>): string {
+/** Returns the arguments after `troop undo` that select the same changes of a range again. */
+export function formatUndoSelection({ position, since, until, actor, tags }: Partial<UndoRequest>): string {
   const range = until === position ? [position] : [`${position}..${until}`]
   return [
     ...(since === undefined ? range : ['--since', since, '--until', until]),
@@ -64,14 +65,14 @@ function parseChange(change: string, name: string | undefined): Partial<UndoRequ
   return { position: Math.min(position, until), until: Math.max(position, until) }
 }
 
-/** Names the authors that `--by` has matched, unless that is the name as it was typed. */
+/** Lists the authors that `--by` has matched, unless that is the name as it was typed. */
 export function matchedLines({ undoes }: UndoReport, by: string | undefined): string[] {
   const authors = [...new Set(undoes.map(({ actor }) => actor ?? 'someone'))]
   if (by === undefined || authors.every((author) => author === by)) return []
   return [`--by ${shellWord(by)} matched ${joinWithAnd(authors)}.`]
 }
 
-/** Names each change with its author, so that a mistyped position shows. */
+/** Lists each change with its author, so that a mistyped change number is noticed. */
 export function undoneLines({ undoes }: UndoReport, nowMs: number): string[] {
   const lines = undoes.map(
     ({ position, actor, at }) =>
@@ -84,6 +85,7 @@ export function undoneLines({ undoes }: UndoReport, nowMs: number): string[] {
   return lines.toSpliced(1, between.length, `Undo of ${between.length} changes between these: ${authors}`)
 }
 
+/** Warns of each way in which the undo would let through requests that are currently rejected. */
 export function openingLines({ openings }: UndoReport, paint: Paint): string[] {
   return openings.map(({ message }) => paint('yellow', `! opens: ${message}`))
 }

@@ -7,24 +7,24 @@ import {
   notCompared,
 } from '../../reports/copy-comparison.ts'
 
-export type CopyVerdicts = CopyStep['verdicts']
-type Verdict = CopyVerdicts[string]
+export type CopyResults = CopyStep['verdicts']
+type CopyResult = CopyResults[string]
 
 const absent = notCompared('the node joined or left during the comparison')
 
 /**
- * A verdict without an error or an obstacle covers the node's whole copy. A node drops out at its first
- * error.
+ * A result without an `error` or an `obstacle` (the reason why a copy was not compared) covers the node's
+ * entire copy. A node drops out at its first error.
  * @param limitMs  for each step
  * @param onProgress  gets the number of rows so far
- * @returns a function that gives the verdict of any node
+ * @returns a function that returns the result for any node
  */
 export async function compareCopies(
   step: (request: CopyStepRequest) => Promise<CopyStep>,
   limitMs: number,
   onProgress: (rows: number) => void,
-): Promise<(node: string) => Verdict> {
-  const totals = new Map<string, Verdict>()
+): Promise<(node: string) => CopyResult> {
+  const totals = new Map<string, CopyResult>()
   let from: CopyCursor | undefined
   let rows = 0
   try {
@@ -47,7 +47,7 @@ export async function compareCopies(
   return (node) => totals.get(node) ?? absent
 }
 
-function add(total: Verdict, step: Verdict): Verdict {
+function add(total: CopyResult, step: CopyResult): CopyResult {
   if ('error' in total) return total
   if ('error' in step) {
     // These tables are repaired by now, so the next run would not report them.
