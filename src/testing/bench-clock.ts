@@ -1,17 +1,18 @@
-// The system clock with an offset. Skipping time fires the timers that become due.
+// The clock of the plugin test bench: the system clock with an offset. Advancing it fires the timers that
+// become due.
 import { type Clock, systemClock, type Timer } from '../base/clock.ts'
 
-interface Waiting {
+interface PendingTimer {
   readonly atMs: number
   readonly timer: Timer
   readonly call: () => void
 }
 
 export class BenchClock implements Clock {
-  /** Offsets of the calendar and of durations. */
+  /** The offsets of the wall clock and of the monotonic clock. */
   #wallMs = 0
   #monotonicMs = 0
-  readonly #waiting = new Set<Waiting>()
+  readonly #waiting = new Set<PendingTimer>()
 
   now(): number {
     return systemClock.now() + this.#wallMs
@@ -26,7 +27,7 @@ export class BenchClock implements Clock {
       this.#waiting.delete(waiting)
       call()
     }
-    const waiting: Waiting = {
+    const waiting: PendingTimer = {
       atMs: this.monotonic() + delayMs,
       timer: systemClock.after(delayMs, due),
       call: due,

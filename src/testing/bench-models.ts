@@ -1,4 +1,4 @@
-// What differs between a bench with a route and one with an API of Kong 0.8.
+// What differs between a plugin test bench that uses a Kong 3 route and one that uses a Kong 0.8 API.
 import type Koa from 'koa'
 import { createGatewayAdmin } from '../admin/kong3/admin.ts'
 import { EventStreams } from '../admin/server/event-streams.ts'
@@ -14,16 +14,22 @@ import type { standaloneAdminOptions } from './standalone-admin.ts'
 
 export interface BenchModel {
   createAdmin(options: AdminOptions): Koa
-  /** Returns the POSTs to the Admin API that send all paths to the upstream. */
+  /**
+   * Returns the POSTs to the Admin API that create the initial configuration, which routes all paths to the
+   * upstream.
+   */
   firstRows(upstreamUrl: string): readonly (readonly [path: string, body: JsonObject])[]
   /** Where the Admin API lists the plugins of the first route or API. */
   readonly pluginsPath: string
-  /** Returns the members that restrict a plugin's row to one consumer. */
+  /** Returns the fields that restrict a plugin's row to one consumer. */
   forConsumer(id: string): JsonObject
   /** Returns the id of the consumer that a plugin's row is restricted to, or null. */
   consumerOf(plugin: Row): unknown
-  /** Follows a changed row with a configuration of the recorder, which the Admin API does not show. */
-  record(catalog: ScriptedCatalog, table: string, old: Row | null, next: Row | null): void
+  /**
+   * Adds or removes the `recorder` plugin, which collects log records, when a route or API is created or
+   * deleted. The Admin API does not show that plugin.
+   */
+  syncRecorder(catalog: ScriptedCatalog, table: string, old: Row | null, next: Row | null): void
 }
 
 type AdminOptions = typeof standaloneAdminOptions & Pick<Kong08AdminOptions, 'store'>
@@ -48,13 +54,13 @@ export const routeModel: BenchModel = {
   pluginsPath: `/routes/${name}/plugins`,
   forConsumer: (id) => ({ consumer: { id } }),
   consumerOf: ({ consumer }) => (consumer as Row | null)?.id ?? null,
-  record(catalog, table, old, next) {
+  syncRecorder(catalog, table, old, next) {
     if (table !== gatewayTables.routes.name) return
     const plugins = gatewayTables.plugins.name
     if (!next) catalog.remove(plugins, ({ route }) => route === old?.id)
     if (old || !next) return
-    const place = { route: next.id as string, service: null, consumer: null, protocols }
-    catalog.put(plugins, { id: `${next.id} ${recorderName}`, ...place, ...recorder })
+    const scope = { route: next.id as string, service: null, consumer: null, protocols }
+    catalog.put(plugins, { id: `${next.id} ${recorderName}`, ...scope, ...recorder })
   },
 }
 
@@ -64,11 +70,11 @@ export const kong08Model: BenchModel = {
   pluginsPath: `/apis/${name}/plugins`,
   forConsumer: (id) => ({ consumer_id: id }),
   consumerOf: ({ consumer_id }) => consumer_id ?? null,
-  record(catalog, table, old, next) {
+  syncRecorder(catalog, table, old, next) {
     if (table !== 'apis') return
     if (!next) catalog.remove('plugins', ({ api_id }) => api_id === old?.id)
     if (old || !next) return
-    const place = { api_id: next.id as string, consumer_id: null }
-    catalog.put('plugins', { id: `${next.id} ${recorderName}`, ...place, ...recorder })
+    const scope = { api_id: next.id as string, consumer_id: null }
+    catalog.put('plugins', { id: `${next.id} ${recorderName}`, ...scope, ...recorder })
   },
 }

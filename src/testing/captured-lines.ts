@@ -12,24 +12,26 @@ export interface Line {
   readonly fields: LogFields
 }
 
-export function captureLines(keep: (line: Line) => void, scope = ''): Logger {
-  const say =
+export function captureLines(onLine: (line: Line) => void, scope = ''): Logger {
+  const logAt =
     (level: LogLevel) =>
     (sentence: string, fields: LogFields = {}) =>
-      keep({ level, scope, sentence, fields })
+      onLine({ level, scope, sentence, fields })
   return {
-    scope: (scope) => captureLines(keep, scope),
-    debug: say('debug'),
-    info: say('info'),
-    warn: say('warn'),
-    error: say('error'),
+    scope: (scope) => captureLines(onLine, scope),
+    debug: logAt('debug'),
+    info: logAt('info'),
+    warn: logAt('warn'),
+    error: logAt('error'),
   }
 }
 
-/** Formats a line for people. */
-export function shownLine({ sentence, fields }: Line): string {
+/** Formats a line for humans to read. */
+export function formatLine({ sentence, fields }: Line): string {
   const { error, ...others } = fields
-  const told = Object.entries(others).filter(([, value]) => value !== undefined && value !== 0)
-  const words = told.map(([name, value]) => `${name} ${typeof value === 'string' ? value : inspect(value)}`)
-  return `${[sentence, ...words].join(', ')}\n${error === undefined ? '' : `${sourceLocations.inStack(inspect(error))}\n`}`
+  const setFields = Object.entries(others).filter(([, value]) => value !== undefined && value !== 0)
+  const parts = setFields.map(
+    ([name, value]) => `${name} ${typeof value === 'string' ? value : inspect(value)}`,
+  )
+  return `${[sentence, ...parts].join(', ')}\n${error === undefined ? '' : `${sourceLocations.inStack(inspect(error))}\n`}`
 }

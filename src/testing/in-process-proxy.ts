@@ -1,4 +1,4 @@
-// A worker's proxy in this process, with real sockets and a scripted catalog.
+// For tests: runs a worker's proxy in this process, with real sockets and a scripted catalog.
 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -37,7 +37,7 @@ import { counterCount, ProxyCounters } from '../proxy/stats/proxy-counters.ts'
 import { RecentRejections } from '../proxy/stats/recent-rejections.ts'
 import { forEachKind, SubjectCounters } from '../proxy/stats/subject-counters.ts'
 import { ScriptedCatalog } from './scripted-catalog.ts'
-import { loneNode, singleThreadPermits } from './single-thread-permits.ts'
+import { singleNodeCluster, singleThreadPermits } from './single-thread-permits.ts'
 
 export interface InProcessProxyOptions {
   /** All plugins, including the shipped ones. */
@@ -45,7 +45,7 @@ export interface InProcessProxyOptions {
   readonly logger: Logger
   /** Default: the system clock. */
   readonly clock?: Clock
-  /** Clock of plugins. Default: the system clock. */
+  /** The clock that plugins see. Default: the system clock. */
   readonly pluginClock?: Clock
   readonly trustedIps?: readonly string[] | undefined
   /** Both listeners expect the PROXY protocol. */
@@ -54,7 +54,7 @@ export interface InProcessProxyOptions {
   readonly sendsProxyHeader?: boolean | undefined
   /** Default 1,000. */
   readonly minPositionWaitMs?: number | undefined
-  /** Default: as the proxy. */
+  /** The setting `proxy.held_body_max`. Default: the proxy's own default. */
   readonly heldBytesMax?: number | undefined
   readonly bodyBytesMax?: number | undefined
   /** The setting `proxy.body_budget`. Default 1 GiB. */
@@ -72,13 +72,13 @@ export interface InProcessProxyOptions {
   /** Connections that are accepted beyond `limits.connectionsMax`. Default 0. */
   readonly reserve?: number | undefined
   readonly graceMs?: number | undefined
-  /** Default true. */
+  /** Enables the HTTP/1.1 fast path (`proxy.fast_lane`). Default true. */
   readonly fastLane?: boolean | undefined
   /** Accepts HTTP/2. Default true. */
   readonly http2?: boolean | undefined
-  /** Counters of plugins. Default: in this process. */
+  /** The rate limit counters that plugins use. Default: in this process. */
   readonly counting?: Counters | undefined
-  /** Writer of plugins. Default: `noWriter`. */
+  /** The datastore writer that plugins use. Default: `noWriter`. */
   readonly writer?: Writer | undefined
   /** Decides which servers plugins trust, and how plugins reach them. */
   readonly trust?: Pick<NodeHost, 'authorities' | 'verifiesLogReceivers' | 'outgoingProxy'> | undefined
@@ -90,14 +90,14 @@ export interface InProcessProxyOptions {
   readonly lua?: NodeHost['lua'] | undefined
   /** Default: requests are not logged. */
   readonly accessLog?: Pick<AccessLogOptions, 'format' | 'lines'> | undefined
-  /** Bounds the open calls of plugins. Default: there is no bound. */
+  /** Limits the concurrent outgoing calls that plugins make. Default: there is no bound. */
   readonly callsMax?: number | undefined
   /** Adds a TLS listener. */
   readonly tls?: (Pick<TlsOptions, 'pair'> & Partial<TlsOptions>) | undefined
 }
 
 const version = '1.2.3'
-/** Identifiers that plugins can count at once. */
+/** The number of identifiers that the plugins' rate limit counters can track at once. */
 const countedMax = 1000
 /** Plugin that collects log records of the routes and APIs for which it is configured. */
 export const recorderName = 'recorder'
@@ -109,12 +109,12 @@ export class InProcessProxy {
   readonly counters = new Float64Array(counterCount)
   readonly refusals = new RecentRejections()
   readonly records: LogRecord[] = []
-  /** Counted by plugins. */
+  /** The metric series that plugins record. */
   readonly series = new SeriesTable(systemClock)
   /** All subjects share slot 0. */
   readonly subjects = forEachKind(() => new SubjectCounters())
   readonly connectionLimit: ConnectionLimit
-  /** Of limit-conn. */
+  /** The concurrency permits of the limit-conn plugin. */
   readonly permits: NodePermits
   readonly pluginCounters = new PluginCounters()
   readonly inbound: HttpInbound
@@ -148,7 +148,7 @@ export class InProcessProxy {
       ...options.outbound,
     })
     const { counters, subjects } = this
-    const ownCounters = countersOf(pluginClock, logger)
+    const localCounters = countersOf(pluginClock, logger)
     const { connectionsMax } = { ...defaultLimits, ...options.limits }
     this.connectionLimit = new ConnectionLimit({
       connectionsMax,
@@ -158,7 +158,7 @@ export class InProcessProxy {
       clock,
       logger,
     })
-    this.permits = new NodePermits(loneNode, pluginClock)
+    this.permits = new NodePermits(singleNodeCluster, pluginClock)
     this.gateway = createProxy({
       subjects,
       fairShare: new FairShare({
@@ -177,8 +177,8 @@ export class InProcessProxy {
         logger,
         clock: pluginClock,
         random: systemRandom,
-        counters: options.counting ?? ownCounters,
-        windowCounters: ownCounters,
+        counters: options.counting ?? localCounters,
+        windowCounters: localCounters,
         writer: options.writer ?? noWriter,
         memory,
         series: this.series,
@@ -290,7 +290,7 @@ export class InProcessProxy {
   }
 }
 
-/** Finds no rows and refuses inserts. */
+/** A writer that finds no rows and rejects inserts. */
 export const noWriter: Writer = {
   read: async () => null,
   update: async () => false,

@@ -1,4 +1,4 @@
-// A store in memory for the bench and for tests of the Admin API.
+// An in-memory datastore for the plugin test bench and for tests of the Admin API.
 
 import { type Actor, nameOfActor } from '../base/actor.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
@@ -32,7 +32,10 @@ export interface MemoryStoreOptions {
   readonly random?: Random
 }
 
-/** Lists and rows are never changed but replaced, so a transaction can start from those of the store. */
+/**
+ * Lists and rows are immutable and only ever replaced, so a transaction can start from the store's tables
+ * without copying them.
+ */
 type Tables = ReadonlyMap<string, readonly Row[]>
 
 class MemoryReader implements RowReader {
@@ -123,7 +126,7 @@ export class MemoryStore extends MemoryReader implements Store {
     return { value: await this.listById(entity, { after, size }), stamp: this.#stamp() }
   }
 
-  /** Transactions run one after the other, so `work` must not wait for another one. */
+  /** Transactions run one after the other, so `work` must not wait for another transaction. */
   write(
     actor: Actor | null,
     work: (transaction: StoreTransaction) => Promise<unknown>,
@@ -190,11 +193,11 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
   async remove(
     entity: Table,
     where: Filter,
-    agree?: (current: Row) => void | Promise<void>,
+    checkRemoval?: (current: Row) => void | Promise<void>,
   ): Promise<Row | null> {
     const current = this.matching(entity, where)[0]
     if (!current) return null
-    await agree?.(current)
+    await checkRemoval?.(current)
     return this.#delete(entity, current)
   }
 
@@ -239,7 +242,8 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
       for (const [column, { references, restricts }] of Object.entries(other.fields)) {
         if (references !== entity.name) continue
         const referring = this.rows(other.name).filter((one) => one[column] === row.id)
-        if (restricts && referring.length > 0) this.#refuse('23503', other, `${column}_fkey`, entity, row)
+        if (restricts && referring.length > 0)
+          this.#throwViolation('23503', other, `${column}_fkey`, entity, row)
         for (const one of referring) this.#drop(other, one)
       }
     }
@@ -259,27 +263,27 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
       const isTaken = others.some((other) =>
         columns.every((column) => (other[column] ?? null) === (row[column] ?? null)),
       )
-      if (isTaken) this.#refuse('23505', entity, constraint, entity, row)
+      if (isTaken) this.#throwViolation('23505', entity, constraint, entity, row)
     }
     for (const [column, { references }] of Object.entries(entity.fields)) {
       const value = row[column] ?? null
       if (!references || value === null || this.rows(references).some(({ id }) => id === value)) continue
-      this.#refuse('23503', entity, `${column}_fkey`, entity, row)
+      this.#throwViolation('23503', entity, `${column}_fkey`, entity, row)
     }
   }
 
   /** @param owner  the table with the constraint */
-  #refuse(sqlState: string, owner: Table, constraint: string, entity: Table, row: Row): never {
+  #throwViolation(sqlState: string, owner: Table, constraint: string, entity: Table, row: Row): never {
     const cause = { table: owner.name, constraint: `${owner.name}_${constraint}` }
-    const refusal = Object.assign(new Error(`violates ${cause.constraint}`), { sqlState, cause })
-    this.failure = toViolation(refusal, entity, [row], { open: (_, values) => values }) as Error
+    const violation = Object.assign(new Error(`violates ${cause.constraint}`), { sqlState, cause })
+    this.failure = toViolation(violation, entity, [row], { open: (_, values) => values }) as Error
     throw this.failure
   }
 }
 
 /**
- * Returns the columns of unique constraints by the end of their names. Lookups of one row need unique
- * columns, too.
+ * Returns the columns of unique constraints keyed by the suffix of the constraint's name. The columns of
+ * single-row lookups are unique too.
  */
 function uniqueRules({ fields, lookups, once }: Table): Readonly<Record<string, readonly string[]>> {
   const unique = Object.keys(fields).filter((column) => fields[column]?.unique)

@@ -1,6 +1,6 @@
-// A catalog over plain rows that can delay lookups, so that a test decides what changes while a request
-// waits. Like the real one, it returns the same objects while they are unchanged, and its views notice
-// changes.
+// A fake catalog (the source from which requests look up configuration rows) for tests. It can delay lookups,
+// so that a test controls what changes while a request waits. Like the real catalog, it returns the same
+// objects while they are unchanged, and its views detect changes.
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../base/json.ts'
 import type { Catalog, Lookup, Projection, Table, View } from '../catalog/catalog.ts'
@@ -14,12 +14,12 @@ export class ScriptedCatalog implements Catalog {
   /** Called before each lookup, which waits for the promise and fails if it throws. */
   onLookup: (key: string) => void | Promise<void> = () => {}
   readonly #rows = new Map<string, Row[]>()
-  readonly #answers = new Map<string, readonly Row[]>()
+  readonly #results = new Map<string, readonly Row[]>()
   readonly #projections: Readonly<Record<string, Projection>>
   readonly #waiters = new Set<{ readonly position: number; readonly resolve: () => void }>()
   #position = 1
 
-  /** @param others  projections of other tables than `apis`, by their names */
+  /** @param others  the in-memory projections of tables other than `apis`, by table name */
   constructor(apis: Projection, others: Readonly<Record<string, Projection>> = {}) {
     this.#projections = { apis, ...others }
   }
@@ -28,7 +28,7 @@ export class ScriptedCatalog implements Catalog {
     return this.#position
   }
 
-  /** Positions with waiting requests. */
+  /** The log positions that requests are waiting for. */
   get waitedFor(): number[] {
     return [...this.#waiters].map(({ position }) => position)
   }
@@ -42,7 +42,7 @@ export class ScriptedCatalog implements Catalog {
     this.#waiters.delete(waiter)
   }
 
-  /** Simulates another history with the same rows. */
+  /** Sets the log position without changing any row, as after a restore of the datastore. */
   rewind(position: number): void {
     this.#position = position
   }
@@ -54,18 +54,18 @@ export class ScriptedCatalog implements Catalog {
     const old = rows[i] ?? null
     if (old) rows[i] = row
     else rows.push(row)
-    this.#moved(entity, old, row)
+    this.#applyChange(entity, old, row)
   }
 
   remove(entity: string, where: (row: Row) => boolean): void {
     for (const row of [...this.#rowsOf(entity)].filter(where)) {
       this.#rowsOf(entity).splice(this.#rowsOf(entity).indexOf(row), 1)
-      this.#moved(entity, row, null)
+      this.#applyChange(entity, row, null)
     }
   }
 
   /** Makes all lookups fail until the returned function is called. */
-  away(): () => void {
+  makeUnreachable(): () => void {
     const before = this.onLookup
     this.onLookup = (key) => {
       throw new LookupUnavailable(key)
@@ -76,40 +76,40 @@ export class ScriptedCatalog implements Catalog {
   }
 
   view(onLookup?: () => void): View {
-    const given: { query: Query; rows: readonly Row[] }[] = []
-    const ask = (...[entity, lookup, ...values]: Parameters<View['many']>) => {
+    const reads: { query: Query; rows: readonly Row[] }[] = []
+    const lookUp = (...[entity, lookup, ...values]: Parameters<View['many']>) => {
       const query = { entity, lookup, values }
-      const answer = () => {
-        const rows = this.#answer(query)
-        given.push({ query, rows })
+      const complete = () => {
+        const rows = this.#resultOf(query)
+        reads.push({ query, rows })
         onLookup?.()
         return rows
       }
-      const held = this.onLookup(cacheKey(lookup, values))
-      return held ? held.then(answer) : answer()
+      const delay = this.onLookup(cacheKey(lookup, values))
+      return delay ? delay.then(complete) : complete()
     }
     return {
       position: this.#position,
-      many: ask,
+      many: lookUp,
       one: (...query) => {
-        const rows = ask(...query)
+        const rows = lookUp(...query)
         return rows instanceof Promise ? rows.then((rows) => rows[0] ?? null) : (rows[0] ?? null)
       },
       noteLookup: () => onLookup?.(),
-      holds: () => given.every(({ query, rows }) => this.#answer(query) === rows),
+      holds: () => reads.every(({ query, rows }) => this.#resultOf(query) === rows),
     }
   }
 
-  #answer({ entity, lookup, values }: Query): readonly Row[] {
+  #resultOf({ entity, lookup, values }: Query): readonly Row[] {
     const key = cacheKey(lookup, values)
     const rows = this.#rowsOf(entity.name).filter((row) =>
       [values, ...(lookup.everywhere ? [[]] : [])].some((values) =>
         lookup.by.every((column, i) => (row[column] ?? null) === (values[i] ?? null)),
       ),
     )
-    const before = this.#answers.get(key)
+    const before = this.#results.get(key)
     if (before && isDeepStrictEqual(before, rows)) return before
-    this.#answers.set(key, rows)
+    this.#results.set(key, rows)
     return rows
   }
 
@@ -119,7 +119,7 @@ export class ScriptedCatalog implements Catalog {
     return rows
   }
 
-  #moved(entity: string, old: Row | null, next: Row | null): void {
+  #applyChange(entity: string, old: Row | null, next: Row | null): void {
     this.#position++
     const stored = Object.values(gatewayTables).find(({ name }) => name === entity)
     const kept = (row: Row | null) => (row && (!stored || isProjected(stored, row)) ? row : null)

@@ -1,4 +1,4 @@
-// Permits for a gateway that has one thread and no cluster.
+// Concurrency permits (for the limit-conn plugin) for a gateway that has one thread and no cluster.
 import type { PermitCluster } from '../limits/concurrency/cluster-link.ts'
 import type { NodePermits } from '../limits/concurrency/node-permits.ts'
 import { PermitClient } from '../limits/concurrency/permit-client.ts'
@@ -6,7 +6,7 @@ import type { Permits } from '../plugins/api/shipped.ts'
 
 const noWatch = () => ({ end: () => undefined })
 
-export const loneNode: PermitCluster = {
+export const singleNodeCluster: PermitCluster = {
   name: 'self',
   members: () => [],
   peer: () => undefined,

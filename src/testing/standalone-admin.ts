@@ -1,4 +1,4 @@
-// Admin API options without a node: a cluster without other members and an empty log.
+// Fake Admin API options for tests without a running node: a cluster without other members and an empty log.
 
 import type { GatewayAdminOptions, RouteContext } from '../admin/kong3/admin.ts'
 import type { PluginRoute } from '../admin/kong3/routes/plugin-routes.ts'
@@ -74,7 +74,7 @@ function reportRoutes({ store, redaction }: Pick<RouteContext, 'store' | 'redact
   ]
 }
 
-/** Returns the routes of features that can answer without a node. */
+/** Returns the routes of features that can respond without a node. */
 function featureRoutes(admin: RouteContext): AdminOperation[] {
   const routes = [
     ...reportRoutes(admin),
@@ -84,7 +84,7 @@ function featureRoutes(admin: RouteContext): AdminOperation[] {
   return [...reserved(routes), ...clusteringRoutes(undefined)]
 }
 
-/** Returns the Admin routes of the shipped plugins and of `plugins`, which ask a cluster of one node. */
+/** Returns the Admin routes of the shipped plugins and of `plugins`, which query a single-node cluster. */
 export function standalonePluginRoutes(
   plugins: readonly Plugin[],
   services: Partial<Pick<AdminHost, 'writer' | 'logger' | 'clock'>> = {},

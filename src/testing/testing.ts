@@ -1,5 +1,5 @@
-// A bench for plugin tests, in this process. Requests pass through a real gateway and Admin API, over
-// sockets; only the datastore is replaced by memory.
+// A test bench for plugins, which runs in this process. Requests pass through a real gateway and Admin API,
+// over sockets; only the datastore is replaced by memory.
 
 import { once } from 'node:events'
 import type { Server } from 'node:http'
@@ -18,7 +18,7 @@ import { joinPlugins } from '../plugins/api/plugin-loader.ts'
 import type { LogRecord } from '../plugins/api/request.ts'
 import { BenchClock } from './bench-clock.ts'
 import { type BenchModel, kong08Model, routeModel } from './bench-models.ts'
-import { captureLines, type Line, shownLine } from './captured-lines.ts'
+import { captureLines, formatLine, type Line } from './captured-lines.ts'
 import { InProcessProxy } from './in-process-proxy.ts'
 import { MemoryStore } from './memory-store.ts'
 import { standaloneAdminOptions, standalonePluginRoutes } from './standalone-admin.ts'
@@ -31,13 +31,13 @@ export interface BenchOptions {
   readonly plugins?: readonly Plugin[]
   /**
    * True gives the bench Kong 3's Admin API, with a service and a route named `bench`. Default: false, which
-   * gives it the Admin API of Kong 0.8, with an API of that name. Either takes every path that nothing else
-   * matches.
+   * gives it the Admin API of Kong 0.8, with an API of that name. The route or API matches every path that
+   * nothing else matches.
    */
   readonly routes?: boolean
   /** Proxies whose forwarding headers are trusted. Default: none. */
   readonly trustedIps?: readonly string[]
-  /** Largest body buffered for plugins. Default: as a node. */
+  /** Largest body buffered for plugins. Default: the same as on a real node. */
   readonly heldBytesMax?: number
   /** Adds a TLS listener with a self-signed certificate for localhost. Default: false. */
   readonly tls?: boolean
@@ -70,9 +70,9 @@ export async function startBench(options: BenchOptions = {}): Promise<Bench> {
 }
 
 export class Bench {
-  /** Echoes requests as JSON and records them; set `answer` to replace the echo. */
+  /** Echoes requests as JSON and records them; set `response` to replace the echo. */
   readonly upstream = new Upstream()
-  /** Clock of plugins. */
+  /** The clock that plugins see. */
   readonly clock = new BenchClock()
   /** Log lines of gateway and plugins. */
   readonly lines: Line[] = []
@@ -88,7 +88,7 @@ export class Bench {
     this.#model = routes ? routeModel : kong08Model
     const logger = captureLines((line) => {
       this.lines.push(line)
-      if (line.level === 'error') print(shownLine(line))
+      if (line.level === 'error') print(formatLine(line))
     })
     this.#plugins = joinPlugins(
       shippedParts,
@@ -99,7 +99,7 @@ export class Bench {
       entities,
       clock: this.clock,
       onChange: ({ name, logged = true }, old, next) => {
-        if (logged) this.#spread(name, old, next)
+        if (logged) this.#propagate(name, old, next)
       },
     })
     const writer = rowWriter({
@@ -116,7 +116,7 @@ export class Bench {
       plugins: this.#plugins,
       logger,
       pluginClock: this.clock,
-      tls: tls ? { pair: ownPair() } : undefined,
+      tls: tls ? { pair: selfSignedPair() } : undefined,
       writer: byEntity(writer),
     })
     const admin = {
@@ -145,7 +145,7 @@ export class Bench {
     })
     this.#admin.listen(0, '127.0.0.1')
     await once(this.#admin, 'listening')
-    for (const [path, body] of this.#model.firstRows(this.upstream.url)) await this.#made(path, body)
+    for (const [path, body] of this.#model.firstRows(this.upstream.url)) await this.#create(path, body)
   }
 
   /** e.g. `http://127.0.0.1:41234` */
@@ -189,15 +189,15 @@ export class Bench {
     const before = all.find((row) => row.name === plugin && consumerOf(row) === consumerId)
     if (before) await this.admin('DELETE', `${pluginsPath}/${before.id}`)
     const scope = consumerId === null ? {} : forConsumer(consumerId)
-    return this.#made(pluginsPath, { name: plugin, config, ...scope })
+    return this.#create(pluginsPath, { name: plugin, config, ...scope })
   }
 
   /**
    * Creates a consumer.
-   * @throws {Error} as `configure`
+   * @throws {Error} with the error of the Admin API
    */
   consumer(username: string): Promise<Row> {
-    return this.#made('/consumers', { username })
+    return this.#create('/consumers', { username })
   }
 
   /** Log records of all requests so far. */
@@ -205,7 +205,10 @@ export class Bench {
     return this.#proxy.records
   }
 
-  /** Resolves with the log record of the `n`th request, from 1, which is made shortly after the response. */
+  /**
+   * Resolves with the log record of the `n`th request, counting from 1. The record is written shortly after
+   * the response.
+   */
   record(n: number): Promise<LogRecord> {
     return this.#proxy.record(n)
   }
@@ -215,7 +218,7 @@ export class Bench {
    * called. Writes through the Admin API still work.
    */
   forget(): () => void {
-    return this.#proxy.catalog.away()
+    return this.#proxy.catalog.makeUnreachable()
   }
 
   async stop(): Promise<void> {
@@ -226,23 +229,23 @@ export class Bench {
     return this.stop()
   }
 
-  async #made(path: string, body: JsonObject): Promise<Row> {
-    const answer = await this.admin('POST', path, body)
-    if (answer.status === 201) return answer.body
-    throw new Error(`POST ${path} failed with status ${answer.status}: ${answer.text.trim()}`)
+  async #create(path: string, body: JsonObject): Promise<Row> {
+    const response = await this.admin('POST', path, body)
+    if (response.status === 201) return response.body
+    throw new Error(`POST ${path} failed with status ${response.status}: ${response.text.trim()}`)
   }
 
-  /** Updates the proxy before the writer gets its response. */
-  #spread(entity: string, old: Row | null, next: Row | null): void {
+  /** Applies a changed row to the proxy, before the Admin API responds to the write. */
+  #propagate(entity: string, old: Row | null, next: Row | null): void {
     const { catalog } = this.#proxy
     if (next) catalog.put(entity, next)
     else catalog.remove(entity, ({ id }) => id === old?.id)
-    this.#model.record(catalog, entity, old, next)
+    this.#model.syncRecorder(catalog, entity, old, next)
   }
 }
 
-/** Valid from yesterday until tomorrow. */
-function ownPair(): KeyPair {
+/** Creates a self-signed certificate that is valid from yesterday until tomorrow. */
+function selfSignedPair(): KeyPair {
   const now = systemClock.now()
   return makeSelfSigned({ validFrom: now - dayMs, validTo: now + dayMs, serial: systemRandom.hex(16) })
 }

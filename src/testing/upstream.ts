@@ -1,4 +1,4 @@
-// A local upstream that echoes requests, or answers as a test decides.
+// A local upstream that echoes requests, or responds with a handler that the test sets.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { http } from '../base/http/http.ts'
@@ -25,7 +25,7 @@ export class Upstream {
     this.requests++
     request.on('error', () => {})
     if (this.answer) this.answer(request, response)
-    else echo(request, response, (seen) => this.#keep(seen))
+    else echo(request, response, (seen) => this.#record(seen))
   })
 
   readonly #port: number
@@ -51,7 +51,7 @@ export class Upstream {
     return `http://127.0.0.1:${this.port}`
   }
 
-  #keep(seen: Seen): void {
+  #record(seen: Seen): void {
     this.seen.push(seen)
     if (this.seen.length > seenMax) this.seen.shift()
   }
@@ -66,7 +66,7 @@ export class Upstream {
 /** Bounds memory in long test runs. */
 const seenMax = 1000
 
-function echo(request: IncomingMessage, response: ServerResponse, keep: (seen: Seen) => void): void {
+function echo(request: IncomingMessage, response: ServerResponse, record: (seen: Seen) => void): void {
   const chunks: Buffer[] = []
   request.on('data', (chunk: Buffer) => chunks.push(chunk))
   request.on('end', () => {
@@ -78,7 +78,7 @@ function echo(request: IncomingMessage, response: ServerResponse, keep: (seen: S
       body: Buffer.concat(chunks).toString(),
       trailers: request.trailers as Record<string, string>,
     }
-    keep(seen)
+    record(seen)
     response.writeHead(200, { 'Content-Type': 'application/json', Server: 'upstream/1' })
     response.end(JSON.stringify(seen))
   })

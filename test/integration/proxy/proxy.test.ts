@@ -711,7 +711,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       subject.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       const refused = await ask('/')
       expect(refused.headers).include({ 'x-stamped': 'yes' })
-      const back = gateway.catalog.away()
+      const back = gateway.catalog.makeUnreachable()
       expect((await ask('/?apikey=any')).status).equal(503)
       back()
       const statuses = [await gateway.record(1), await gateway.record(2)].map(({ response }) => response)

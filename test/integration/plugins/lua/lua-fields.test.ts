@@ -2,7 +2,7 @@
 import { json } from 'node:stream/consumers'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
-import { shownLine } from '../../../../src/testing/captured-lines.ts'
+import { formatLine } from '../../../../src/testing/captured-lines.ts'
 import { type Bench, startBench } from '../../../../src/testing/testing.ts'
 import { luaTemplates } from '../../../support/plugins/lua-fields.ts'
 
@@ -94,6 +94,6 @@ describe('Lua in the fields of plugins', () => {
     expect(await logged)
       .to.deep.include({ mine: ['JOE', 100] })
       .and.not.have.property('client_ip')
-    expect(bench.lines.map(shownLine).join()).to.include('client_ip: custom_fields_by_lua:1:')
+    expect(bench.lines.map(formatLine).join()).to.include('client_ip: custom_fields_by_lua:1:')
   })
 })

@@ -98,7 +98,7 @@ describe('an installed Lua plugin', () => {
 
     it('or answers 503 if they are unknown, in spite of pcall and kong.cache', async () => {
       const db = 'local db = kong.db.keyauth_credentials'
-      const restore = lua.gateway.catalog.away()
+      const restore = lua.gateway.catalog.makeUnreachable()
       const { status } = await send(`${db} return kong.cache:get("k", nil, db.select_by_key, db, "k")`)
       restore()
       expect(status).to.equal(503)

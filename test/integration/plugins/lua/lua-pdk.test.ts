@@ -285,7 +285,7 @@ describe("Kong's functions for Lua", () => {
 
     it('look nothing up for a consumer that Lua has made up', async () => {
       await access('kong.client.authenticate({ id = "ann" })')
-      const comeBack = lua.gateway.catalog.away()
+      const comeBack = lua.gateway.catalog.makeUnreachable()
       const { status } = await lua.send().finally(comeBack)
       expect(status).to.equal(200)
     })

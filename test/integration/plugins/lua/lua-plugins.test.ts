@@ -11,7 +11,7 @@ import type { Plugin } from '../../../../src/plugins/api/plugin.ts'
 import { pluginTypeOf } from '../../../../src/plugins/api/plugin-type.ts'
 import { checkLuaPlugin } from '../../../../src/plugins/lua/lua.ts'
 import { maskedConfig } from '../../../../src/proxy/forecast/masked-config.ts'
-import { shownLine } from '../../../../src/testing/captured-lines.ts'
+import { formatLine } from '../../../../src/testing/captured-lines.ts'
 import { type Bench, startBench } from '../../../../src/testing/testing.ts'
 import { LuaGateway } from '../../../support/plugins/lua-gateway.ts'
 
@@ -288,7 +288,7 @@ describe('a plugin in Lua', () => {
     it('fails a request that reaches a missing function, and logs the line', async () => {
       await bench.configure('Team_stamp', {})
       expect((await bench.fetch('/fail')).status).to.equal(500)
-      expect(bench.lines.map(shownLine).join()).to.include('Team_stamp/handler.lua:9:')
+      expect(bench.lines.map(formatLine).join()).to.include('Team_stamp/handler.lua:9:')
     })
 
     it('runs after a plugin with a higher priority', async () => {

@@ -387,7 +387,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
 
       it("fails only the affected handshake if certificates can't be looked up", async () => {
         gateway.addPlugin(addApi({ request_host: 'a.test' }), 'showing', { pair: 'one' })
-        const back = gateway.catalog.away()
+        const back = gateway.catalog.makeUnreachable()
         expect(await shownTo('a.test').catch((error) => error.code)).equal('ECONNRESET')
         expect(await shownTo('b.test')).equal('own')
         back()

@@ -5,7 +5,7 @@ import type { PermitBatch, PermitMessage } from '../../../../src/limits/concurre
 import { NodePermits } from '../../../../src/limits/concurrency/node-permits.ts'
 import { View } from '../../../../src/limits/concurrency/view.ts'
 import type { PermitOptions, Permits } from '../../../../src/plugins/api/shipped.ts'
-import { loneNode, singleThreadPermits } from '../../../../src/testing/single-thread-permits.ts'
+import { singleNodeCluster, singleThreadPermits } from '../../../../src/testing/single-thread-permits.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const key = [...'abcdefgh'].find((key) => new View('self', ['other']).ownerOf(key) === 'other') as string
@@ -21,7 +21,7 @@ describe('the places of a node', () => {
     worker = singleThreadPermits(node)
   }
   const beside = (call: (method: string, batch: unknown) => Promise<unknown>): PermitCluster => ({
-    ...loneNode,
+    ...singleNodeCluster,
     members: () => [{ name: 'other', status: 'alive' }],
     peer: () => ({ call }),
   })
@@ -33,7 +33,7 @@ describe('the places of a node', () => {
   }
 
   it('count claims and refusals, and keep no timer afterwards', async () => {
-    start(loneNode)
+    start(singleNodeCluster)
     const permits = [1, 2, 3, 4].map(() => worker.claim(ask))
     await pass(450)
     expect(node.counts).include({ held: 2, waiting: 1 })
@@ -48,7 +48,7 @@ describe('the places of a node', () => {
   })
 
   it('pass from a worker that has ended to the others', async () => {
-    start(loneNode)
+    start(singleNodeCluster)
     const dying = node.connect(() => {})
     dying.order([1, 2, 3].map((id) => ({ id, ask })))
     const { outcome } = worker.claim({ ...ask, burst: 2 })
@@ -118,9 +118,9 @@ describe('the places of a node', () => {
           }),
       }),
     })
-    start({ ...loneNode, ...to('other', () => owner) })
+    start({ ...singleNodeCluster, ...to('other', () => owner) })
     const owner: NodePermits = new NodePermits(
-      { ...loneNode, name: 'other', ...to('self', () => node) },
+      { ...singleNodeCluster, name: 'other', ...to('self', () => node) },
       clock,
     )
     return { wire, owner, ownersWorker: singleThreadPermits(owner) }

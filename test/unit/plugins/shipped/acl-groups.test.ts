@@ -42,7 +42,7 @@ describe('the groups of acl', () => {
 
   it('are not looked up for a consumer whose id is not a UUID', async () => {
     await plugin.configure({ allow: ['a'] })
-    plugin.catalog.away()
+    plugin.catalog.makeUnreachable()
     const request = requestWith([], { consumer: { id: 'made-up' }, credential })
     expect(await plugin.explain(request)).deep.equal([denied, 'it allows the group a; made-up is not in it'])
   })

@@ -347,7 +347,7 @@ describe('RequestResolver', () => {
   it('responds with 503 during an outage of the datastore, never 401, 403 or 404, and normally afterwards', async () => {
     const resolver = resolverOf()
     putKeyAuth()
-    const back = catalog.away()
+    const back = catalog.makeUnreachable()
     expect((await resolver.resolve(incoming('/?apikey=k'))).response?.status).equal(503)
     back()
     catalog.onLookup = (key) => {
