@@ -1,5 +1,5 @@
-// Replaces the program in dist/ with a new bundle. The page and the manual stay, since other scripts
-// build them.
+// Replaces the program in dist/ with a new bundle. The Admin UI (dist/page) and the manual stay, since other
+// scripts build them.
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { writeBundle } from './bundle.ts'

@@ -45,17 +45,21 @@ const lazyPackages = ['luaparse', 'pino', 're2js', 'yaml']
 
 /**
  * These packages look for files of their own, or are CommonJS and loaded by `import()`, which loses their
- * names in a bundle.
+ * named exports in a bundle.
  */
 const external = ['@aws-sdk/*', '@smithy/*', '@prometheus-io/client', 'ioredis', 'pg-native', 'protobufjs']
 
-/** The banner has this mark in place of the path from its file to `dist`, which differs between files. */
-const pathMark = '<path to dist>'
+/**
+ * The banner has this placeholder instead of the path from its file to `dist`, which differs between files.
+ */
+const pathPlaceholder = '<path to dist>'
 
-/** Packages in CommonJS need `require` for Node's modules, and `keepPlaces` needs `placeInDist`. */
+/**
+ * Packages in CommonJS need `require` for Node's modules, and `preserveModuleLocation` needs `placeInDist`.
+ */
 const banner = `import { createRequire as requireAt } from 'node:module';
 const require = requireAt(import.meta.url);
-const placeInDist = (path) => new URL('${pathMark}/' + path, import.meta.url).href;`
+const placeInDist = (path) => new URL('${pathPlaceholder}/' + path, import.meta.url).href;`
 
 const commonOptions = {
   absWorkingDir: root,
@@ -98,7 +102,7 @@ export async function writeBundle(dist: string): Promise<void> {
     }),
   ])
   await Promise.all(results.flatMap(({ outputFiles }) => outputFiles).map((file) => writeOutput(dist, file)))
-  // The libraries of Lua read these files from their own place.
+  // The Lua libraries read these files relative to their own location.
   for await (const path of glob('src/**/*.lua', { cwd: root })) await cp(join(root, path), join(dist, path))
   const inputs = results.flatMap(({ metafile }) => Object.keys(metafile.inputs))
   await writeFile(join(dist, 'LICENSES'), await licencesOf(root, inputs))
@@ -107,14 +111,14 @@ export async function writeBundle(dist: string): Promise<void> {
 async function writeOutput(dist: string, { path, text }: OutputFile): Promise<void> {
   const target = join(dist, relative(outdir, path))
   await mkdir(dirname(target), { recursive: true })
-  await writeFile(target, toAscii(text.replace(pathMark, portablePath(dirname(path), outdir))), {
+  await writeFile(target, toAscii(text.replace(pathPlaceholder, portablePath(dirname(path), outdir))), {
     mode: text.startsWith('#!') ? 0o755 : 0o644,
   })
 }
 
 /**
- * One other character makes V8 hold a whole file in two bytes per character. esbuild leaves some in comments
- * and patterns.
+ * A single non-ASCII character makes V8 hold a whole file in two bytes per character. esbuild leaves some in
+ * comments and patterns.
  */
 function toAscii(text: string): string {
   return text.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
@@ -124,20 +128,23 @@ const ownModules: Plugin = {
   name: 'own-modules',
   setup(build) {
     build.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
-      const place = portablePath(root, path).replace(/\.ts$/, '.js')
+      const location = portablePath(root, path).replace(/\.ts$/, '.js')
       const source = await readFile(path, 'utf8')
-      const located = place === 'src/base/packages.js' ? requireBundledPackages(source) : source
-      return { contents: keepClassNames(keepPlaces(importZodByName(located), place)), loader: 'ts' }
+      const located = location === 'src/base/packages.js' ? requireBundledPackages(source) : source
+      return {
+        contents: keepClassNames(preserveModuleLocation(importZodByName(located), location)),
+        loader: 'ts',
+      }
     })
   },
 }
 
 /**
- * Modules find other files from their own place, so each is told the place that it would have without a
- * bundle.
+ * Modules find other files relative to their own location, so each gets the location that it would have
+ * without a bundle.
  */
-function keepPlaces(source: string, place: string): string {
-  const url = `placeInDist('${place}')`
+function preserveModuleLocation(source: string, location: string): string {
+  const url = `placeInDist('${location}')`
   return source
     .replaceAll('import.meta.url', url)
     .replaceAll('import.meta.filename', `require('node:url').fileURLToPath(${url})`)

@@ -6,7 +6,7 @@ import { keepClassNames } from './class-names.ts'
 
 /**
  * An import of `node:http` loads Node's web client (src/base/http/http.ts), so packages get the module
- * without one.
+ * through `process.getBuiltinModule` instead.
  */
 const importHttpLazily: Plugin = {
   name: 'import-http-lazily',
@@ -20,7 +20,7 @@ const importHttpLazily: Plugin = {
   },
 }
 
-/** oclif is CommonJS and loaded by `import()`, so a module in front of it lists its names. */
+/** oclif is CommonJS and loaded by `import()`, so a wrapper module lists its named exports. */
 const listOclifNames: Plugin = {
   name: 'list-oclif-names',
   setup(build) {

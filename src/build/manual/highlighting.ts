@@ -2,7 +2,9 @@
 import { createRequire } from 'node:module'
 import { escapeHtml } from './html.ts'
 
-/** An import of the package's own types would bring those of the DOM into all of the repository. */
+/**
+ * Declared here, because importing the package's own types would add the DOM types to the entire repository.
+ */
 interface Highlighter {
   registerLanguage(name: string, grammar: unknown): void
   getLanguage(name: string): unknown

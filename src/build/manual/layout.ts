@@ -48,12 +48,12 @@ function groupOf({ chapter, title, links }: LinkGroup, page: Page): string {
   return `<details${isOpen ? ' open' : ''}><summary>${escapeHtml(title)}</summary>${list}</details>`
 }
 
-function outlineOf({ url: own, sections }: Page): string {
+function outlineOf({ url: pageUrl, sections }: Page): string {
   const items = sections
     .filter(({ depth }) => depth === 2 || depth === 3)
     .map(
       ({ url, heading, depth }) =>
-        `<li class="depth-${depth}"><a href="${url.slice(own.length)}">${escapeHtml(heading)}</a>`,
+        `<li class="depth-${depth}"><a href="${url.slice(pageUrl.length)}">${escapeHtml(heading)}</a>`,
     )
   if (items.length < 2) return ''
   return `<nav class="outline" aria-label="On this page"><p>On this page</p><ul>${items.join('')}</ul></nav>`

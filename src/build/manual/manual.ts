@@ -33,7 +33,7 @@ async function readPage(path: string): Promise<Page> {
   return parsePage(path.replaceAll(sep, posix.sep), await readFile(join(docs, path), 'utf8'))
 }
 
-/** Makes a page of a file such as deploy/alerts.yml, with a link that downloads the file itself. */
+/** Builds a page for a file such as deploy/alerts.yml, with a link that downloads the file itself. */
 async function readListing(path: string): Promise<Page> {
   const text = await readFile(join(docs, path), 'utf8')
   const page = parsePage(path, `# docs/${path}\n\n~~~~${extname(path).slice(1)}\n${text}\n~~~~`)
@@ -61,7 +61,7 @@ function writeSections(): Promise<void> {
   return write('sections.js', `var manualSections = ${JSON.stringify(sections)}\n`)
 }
 
-/** Returns the files that the script and the styles were made of. */
+/** Returns the files that the script and the styles were built from. */
 async function writeAssets(): Promise<string[]> {
   const { metafile } = await build({
     absWorkingDir: root,

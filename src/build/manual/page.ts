@@ -17,7 +17,7 @@ export interface Page {
   readonly pictures: readonly string[]
 }
 
-/** Matches a paragraph of lines such as `<a id="old-anchor"></a>`, the former anchors of a heading. */
+/** Matches a paragraph of lines such as `<a id="old-anchor"></a>`, the previous anchors of a heading. */
 const aliasesPattern = /^(<a id="[\p{L}\p{N}_-]+"><\/a>\n?)+$/u
 
 export function parsePage(path: string, markdown: string): Page {

@@ -1,4 +1,4 @@
-// Makes the sidebar from docs/README.md. Each of its lists and each row of its table is a group of links.
+// Builds the sidebar from docs/README.md. Each of its lists and each row of its table is a group of links.
 import { type MarkedToken, marked, type Token } from 'marked'
 import { type Page, textOf, urlOf } from './page.ts'
 
@@ -10,7 +10,7 @@ export interface Link {
 }
 
 export interface LinkGroup {
-  /** The group stands under this heading of the second level. */
+  /** The level-2 heading that the group appears under. */
   readonly chapter: string
   readonly title: string
   readonly links: readonly Link[]

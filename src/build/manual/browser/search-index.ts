@@ -9,7 +9,7 @@ export interface Hit {
   readonly excerpt: readonly string[]
 }
 
-/** Readers change their words sooner than they read on. */
+/** Readers would rather change their query than read more results than this. */
 const hitsMax = 30
 /** An excerpt of this length fills about three lines. */
 const excerptLength = 260
@@ -80,8 +80,8 @@ function excerptOf({ heading, text }: Section, terms: readonly string[]): string
   const counts = lines.map(countIn)
   const best = lines[counts.indexOf(Math.max(...counts))] as string
   const start = best.lastIndexOf(' ', (matchesIn(best)[0]?.index ?? 0) - leadLength) + 1
-  const whole = lines.join(' ')
-  const rest = whole.length > excerptLength ? whole.slice(text.indexOf(best) + start) : whole
+  const fullText = lines.join(' ')
+  const rest = fullText.length > excerptLength ? fullText.slice(text.indexOf(best) + start) : fullText
   const quote = rest.length > excerptLength ? rest.slice(0, excerptLength).replace(/ \S*$/, ' …') : rest
   const cuts = [0, ...matchesIn(quote).flatMap(({ index, 0: word }) => [index, index + word.length])]
   return cuts.map((cut, i) => quote.slice(cut, cuts[i + 1]))

@@ -43,10 +43,10 @@ export function wordsOf(text: string): string[] {
   return spellings.reduce((text, [from, to]) => text.replace(from, to), text).match(wordPattern) ?? []
 }
 
-/** A name is found as a whole and by its parts, and "caching" finds "caches". */
+/** A name is indexed both in full and by its parts, and "caching" finds "caches". */
 export function termsOf(word: string): string[] {
-  const whole = word.toLowerCase()
-  return [...new Set([whole, ...whole.split(/[_.-]/)])]
+  const lowerCased = word.toLowerCase()
+  return [...new Set([lowerCased, ...lowerCased.split(/[_.-]/)])]
     .filter((term) => !fillers.has(term))
     .map(stemOf)
     .map((stem) => synonyms.get(stem) ?? stem)

@@ -10,7 +10,7 @@ const field = find('header input') as HTMLInputElement
 const menu = find('header button')
 const results = find('.results')
 const loaded: { index?: Promise<SearchIndex> } = {}
-const placeInText = { top: 0 }
+const savedScroll = { top: 0 }
 
 menu.addEventListener('click', () => {
   menu.ariaExpanded = String(menu.ariaExpanded !== 'true')
@@ -49,9 +49,9 @@ function showText(): void {
 }
 
 function showResults(areShown: boolean): void {
-  if (results.hidden) placeInText.top = scrollY
+  if (results.hidden) savedScroll.top = scrollY
   results.hidden = !areShown
-  scrollTo(areShown ? { top: 0 } : placeInText)
+  scrollTo(areShown ? { top: 0 } : savedScroll)
 }
 
 async function search(): Promise<void> {
@@ -102,9 +102,9 @@ function openNamedPlugin(): void {
 }
 
 function element(tag: string, ...children: (Node | string)[]): HTMLElement {
-  const made = document.createElement(tag)
-  made.append(...children)
-  return made
+  const created = document.createElement(tag)
+  created.append(...children)
+  return created
 }
 
 /** Returns an element that layout.ts puts on every page. */
