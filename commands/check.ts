@@ -63,14 +63,14 @@ export class Check extends TroopCommand {
 }
 
 /**
- * Adds the warnings about the files that the settings name.
+ * Adds the warnings about the certificate and plugin files that the settings refer to.
  * @throws {ConfigurationInvalid} for certificates that don't match, and for a plugin that fails to load
  */
 async function checkFiles(loaded: LoadedConfig): Promise<LoadedConfig> {
   const { config, path, warnings } = loaded
   const plugins = await checkPlugins(config, path)
-  const faults = [...(await certificateErrors(config)), ...plugins.faults]
-  if (faults.length > 0) throw new ConfigurationInvalid(faults)
+  const errors = [...(await certificateErrors(config)), ...plugins.faults]
+  if (errors.length > 0) throw new ConfigurationInvalid(errors)
   return {
     ...loaded,
     warnings: [...warnings, ...plugins.warnings, ...(await certificateWarnings(config, systemClock.now()))],

@@ -7,7 +7,7 @@ import { writeSharedPair } from '../src/cli/shared-pair.ts'
 import { TroopCommand } from '../src/cli/troop-command.ts'
 
 /** Each node is a process with its own Postgres connections. */
-const nodesMax = 20
+const maxNodes = 20
 
 export class Dev extends TroopCommand {
   static override summary = 'Run a local three-node cluster for development'
@@ -16,14 +16,14 @@ export class Dev extends TroopCommand {
     'TROOP_WORKING_DIR; when run as root, the database is stored in /var/lib/troop. Press d to add a ' +
     'data plane, z for a demo with two zones, s for a shadow run demo, or Ctrl-C to stop everything.'
   static override flags = {
-    nodes: Flags.integer({ description: 'number of nodes to start', default: 3, min: 1, max: nodesMax }),
+    nodes: Flags.integer({ description: 'number of nodes to start', default: 3, min: 1, max: maxNodes }),
   }
 
   override async run(): Promise<void> {
     const { flags } = await this.parse(Dev)
     const { runDev } = await import('../src/cli/dev/dev.ts')
     const { stdin, stdout } = process
-    // Printing fails if the terminal is gone, but the nodes still have to stop.
+    // Printing fails if the terminal has been closed, but the nodes still have to stop.
     stdout.removeAllListeners('error').on('error', () => undefined)
     const isCheckout = extname(import.meta.filename) === '.ts'
     await runDev({
@@ -32,7 +32,7 @@ export class Dev extends TroopCommand {
       keys: stdin.isTTY && stdout.isTTY ? (onKey) => readKeys(stdin, onKey) : undefined,
       env: process.env,
       writeSharedPair,
-      callAdmin: (url, path, question) => callAdmin(adminAtUrl(url), path, question),
+      callAdmin: (url, path, options) => callAdmin(adminAtUrl(url), path, options),
       troop: isCheckout ? 'npm run -s troop --' : 'troop',
       directory: isCheckout ? this.config.root : undefined,
     })

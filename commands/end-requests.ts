@@ -41,9 +41,9 @@ export class EndRequests extends TroopCommand {
     else this.#print(report, `${args.kind} ${args.name}`)
   }
 
-  #print(report: EndedReport, owner: string): void {
-    const ended = countsInWords(report)
-    const result = ended ? `Ended ${ended} of ${owner}` : `Found no open request of ${owner}`
+  #print(report: EndedReport, subject: string): void {
+    const ended = formatCounts(report)
+    const result = ended ? `Ended ${ended} of ${subject}` : `Found no open request of ${subject}`
     this.output.plain(`${result}, on ${report.applied} of ${report.nodes} nodes.`)
     if (report.lagging.length === 0) return
     this.printer.line('error', `Not yet on ${report.lagging.map(shortNodeName).join(', ')}.`, [
@@ -52,8 +52,8 @@ export class EndRequests extends TroopCommand {
   }
 }
 
-/** `2 requests and 1 WebSocket` */
-function countsInWords({ requests, websockets, connections }: EndedReport): string {
+/** Formats the counts, e.g. `2 requests and 1 WebSocket`. */
+function formatCounts({ requests, websockets, connections }: EndedReport): string {
   const parts = Object.entries({ request: requests, WebSocket: websockets, connection: connections })
     .filter(([, count]) => count > 0)
     .map(([noun, count]) => `${count} ${noun}${count === 1 ? '' : 's'}`)

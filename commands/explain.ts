@@ -16,11 +16,11 @@ import {
   requestToExplain,
 } from '../src/reports/request-explanation.ts'
 
-/** With --exit-code, if no service gets the request. */
-const notServedCode = 2
+/** The exit code with --exit-code if the request would not reach a service. */
+const notServedExitCode = 2
 
-interface Answer {
-  readonly told: RequestExplanation
+interface ExplainResult {
+  readonly explanation: RequestExplanation
   /** Undefined if the node has no Admin API. */
   readonly admin: AdminAccess | undefined
 }
@@ -56,66 +56,70 @@ export class Explain extends TroopCommand {
   protected override printer = new Printer(process.stderr, true)
 
   override async run(): Promise<void> {
-    const curl = this.argv.indexOf('curl')
-    const words =
-      curl < 0 ? this.argv : [...this.argv.slice(0, curl), ...explainArguments(this.argv.slice(curl + 1))]
-    this.printsJsonErrors = words.includes('--json')
-    const { args, flags } = await this.parse(Explain, words)
+    const curlIndex = this.argv.indexOf('curl')
+    const argv =
+      curlIndex < 0
+        ? this.argv
+        : [...this.argv.slice(0, curlIndex), ...explainArguments(this.argv.slice(curlIndex + 1))]
+    this.printsJsonErrors = argv.includes('--json')
+    const { args, flags } = await this.parse(Explain, argv)
     const [method, url] = args.url === undefined ? [undefined, args.method] : [args.method, args.url]
     const { data, consumer, from } = flags
-    const question = questionOf({
+    const request = parseRequest({
       method: method?.toUpperCase(),
       url: url && /^https?:/i.test(url) ? url : `http://${url ?? ''}`,
-      headers: headersOf(flags.header ?? []),
+      headers: parseHeaders(flags.header ?? []),
       body: data,
       consumer,
       from,
       show_secrets: flags['show-secrets'],
     })
-    const { told, admin } = flags.admin
+    const { explanation, admin } = flags.admin
       ? {
-          told: requestExplanation.parse(await postToAdmin(flags.admin, '/explain', question)),
+          told: requestExplanation.parse(await postToAdmin(flags.admin, '/explain', request)),
           admin: adminAtUrl(flags.admin),
         }
-      : await this.#askNode(flags.config, question)
-    if (flags['exit-code'] && told.outcome !== 'served') process.exitCode = notServedCode
+      : await this.#explainViaLocalNode(flags.config, request)
+    if (flags['exit-code'] && explanation.outcome !== 'served') process.exitCode = notServedExitCode
     const nowMs = systemClock.now()
-    const route = told.outcome === 'served' && told.route
-    // The explanation stands without them, also at a node that cannot list them.
+    const route = explanation.outcome === 'served' && explanation.route
+    // Recent failures are optional: print the explanation even if the node cannot list them.
     const failures =
       route && admin ? await readRouteFailures(admin, route.id, nowMs).catch(() => undefined) : undefined
-    if (flags.json) return this.printJson({ ...told, ...failures })
+    if (flags.json) return this.printJson({ ...explanation, ...failures })
     const width = widthOf(process.stdout)
     const warnings = route && failures ? failureLines(failures, route, width, nowMs) : []
-    this.printLines(explanationLines(told, { paint: this.output.paint, width, admin: admin?.url, warnings }))
+    this.printLines(
+      explanationLines(explanation, { paint: this.output.paint, width, admin: admin?.url, warnings }),
+    )
   }
 
-  async #askNode(path: string | undefined, question: RequestToExplain): Promise<Answer> {
+  async #explainViaLocalNode(path: string | undefined, request: RequestToExplain): Promise<ExplainResult> {
     const loaded = await loadForRunningNode({ path })
     const node = await this.findAnyNode(loaded)
-    const told = await node.withConnection((client) => client.explain(question))
-    return { told, admin: await localAdminOf(node, loaded.config).catch(() => undefined) }
+    const explanation = await node.withConnection((client) => client.explain(request))
+    return { explanation, admin: await localAdminOf(node, loaded.config).catch(() => undefined) }
   }
 }
 
 /** @throws {QuestionInvalid} */
-function questionOf(given: object): RequestToExplain {
-  const set = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
-  const { data, error } = requestToExplain.safeParse(set)
+function parseRequest(given: object): RequestToExplain {
+  const definedFields = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
+  const { data, error } = requestToExplain.safeParse(definedFields)
   if (data) return data
   throw new QuestionInvalid(
     error.issues.map(({ path, message }) => `${path.join('.')} ${message}`).join(', '),
   )
 }
 
-/** Adds what every client sends. As for curl, `name:` removes a header. */
-function headersOf(fields: readonly string[]): Record<string, string[]> {
+/** Parses `name: value` arguments and adds curl's default headers. As in curl, `name:` removes a header. */
+function parseHeaders(fields: readonly string[]): Record<string, string[]> {
   const headers: Record<string, string[]> = { accept: ['*/*'], 'user-agent': ['curl/8'] }
-  const isDefault = new Set(Object.keys(headers))
+  const defaultNames = new Set(Object.keys(headers))
   for (const field of fields) {
     const [, name = field, value = ''] = /^([^:]*):\s*(.*?)\s*$/s.exec(field) ?? []
     const key = name.toLowerCase()
-    if (isDefault.delete(key)) delete headers[key]
+    if (defaultNames.delete(key)) delete headers[key]
     if (value !== '') headers[key] = [...(headers[key] ?? []), value]
   }
   return headers

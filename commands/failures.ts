@@ -42,21 +42,22 @@ export class Failures extends AdminCommand {
     const { body } = await callAdmin(await this.findAdmin(flags), path, { sinceVersion: recordsVersion })
     const { data, unanswered } = body as RejectionList
     const [first, ...others] = data
-    const missing =
+    const noResponseWarning =
       unanswered.length > 0 ? `No response from ${unanswered.map(nodeCell).join(', ')}.` : undefined
-    if (id !== undefined && !first) throw new RequestUnknown(id, missing)
+    if (id !== undefined && !first) throw new RequestUnknown(id, noResponseWarning)
     const requests = sortByEndTime(data)
     if (flags.json) return this.printJson({ requests, unanswered, errors: [] })
     const { paint } = this.output
-    if (!first) this.output.plain(noneFound(flags.status, flags.invalid))
+    if (!first) this.output.plain(noResultsMessage(flags.status, flags.invalid))
     else if (id !== undefined && others.length === 0)
       this.printLines(recordLines(first, paint, widthOf(process.stdout)))
     else this.printLines(failureTable(requests, paint))
-    for (const notice of [truncationNotice(data), missing]) if (notice) this.printer.line('warn', notice)
+    for (const notice of [truncationNotice(data), noResponseWarning])
+      if (notice) this.printer.line('warn', notice)
   }
 }
 
-function noneFound(status: string | undefined, onlyInvalid: boolean): string {
+function noResultsMessage(status: string | undefined, onlyInvalid: boolean): string {
   if (onlyInvalid) return 'Found no request that failed validation.'
   if (status === undefined) return 'Found no failed request. --status 4xx lists refused ones.'
   return `Found no failed or refused request with the status ${status}. troop tail shows all requests, live.`

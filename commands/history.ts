@@ -15,9 +15,9 @@ import { type HistoryEntry, type HistoryPage, historyPage } from '../src/reports
 
 type Query = Readonly<Record<string, unknown>>
 
-/** The limits of one request. */
-const sizeMax = 500
-const rowsMax = 5000
+/** The most changes and rows that a single Admin API request may return. */
+const maxPageSize = 500
+const maxRowsPerPage = 5000
 
 export class History extends TroopCommand {
   static override summary = 'Show who changed what, and when'
@@ -90,25 +90,30 @@ export class History extends TroopCommand {
 }
 
 /**
- * One request searches a part of the log. One change more than `limit` tells whether there are older ones.
+ * Reads up to `limit` changes, page by page, since each request searches only part of the log. Fetches one
+ * extra change to detect whether older ones exist.
  */
 async function readChanges(admin: AdminAccess, query: Query, limit: number): Promise<HistoryPage> {
   const data: HistoryEntry[] = []
   let { until } = query
   while (until !== null && data.length <= limit) {
-    const page = await readPage(admin, { ...query, until, size: Math.min(limit + 1 - data.length, sizeMax) })
+    const page = await readPage(admin, {
+      ...query,
+      until,
+      size: Math.min(limit + 1 - data.length, maxPageSize),
+    })
     data.push(...page.data)
     until = page.until
   }
   return { data: data.slice(0, limit), until: data[limit]?.position ?? null }
 }
 
-/** With all its rows. */
+/** Reads a single change with all of its rows. */
 async function readChange(admin: AdminAccess, query: Query): Promise<HistoryPage> {
-  const read = (skip: number) => readPage(admin, { ...query, size: 1, rows: rowsMax, skip })
+  const read = (skip: number) => readPage(admin, { ...query, size: 1, rows: maxRowsPerPage, skip })
   const { data } = await read(0)
   for (const { rows, changes } of data)
-    for (let skip = rowsMax; skip < rows; skip += rowsMax)
+    for (let skip = maxRowsPerPage; skip < rows; skip += maxRowsPerPage)
       changes.push(...(await read(skip)).data.flatMap(({ changes }) => changes))
   return { data, until: null }
 }

@@ -1,5 +1,5 @@
-// All commands by name; oclif replaces spaces by colons. Every call loads all of them, so they import large
-// modules when they run.
+// All commands by name; oclif replaces spaces with colons. Every CLI invocation loads all of these files, so
+// commands import large modules lazily, in `run`.
 import { Check } from './check.ts'
 import { ClusterForceLeave } from './cluster/force-leave.ts'
 import { ClusterKeygen } from './cluster/keygen.ts'

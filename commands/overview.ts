@@ -1,5 +1,5 @@
-// What `troop` and `troop help` print on a terminal. Without one, they print the usage as Kong 0.8's program
-// does.
+// The output of `troop` and `troop help` on a terminal. If stdout is not a terminal, they print the usage in
+// the format of Kong 0.8's CLI.
 import { Flags } from '@oclif/core'
 import { agreementOf } from '../src/cli/cluster/convergence.ts'
 import { describeLink, viewNode } from '../src/cli/node-report.ts'
@@ -9,7 +9,10 @@ import { TroopCommand } from '../src/cli/troop-command.ts'
 import { widthOf, wrapped } from '../src/cli/wrap.ts'
 import { NodeClient } from '../src/node/host/node-client.ts'
 
-/** Commands, described by their summaries, and groups of them with a meaning of their own. */
+/**
+ * The sections of the help. An entry is a command name, shown with its summary, or a command group with its
+ * own description.
+ */
 const groups: Readonly<Record<string, readonly (string | Hint)[]>> = {
   GATEWAY: [
     'explain',
@@ -59,12 +62,12 @@ export class Overview extends TroopCommand {
 
   #printCommands(): void {
     const { bin, commands, pjson } = this.config
-    const meaningOf = (name: string) =>
+    const summaryOf = (name: string) =>
       commands.find(({ id }) => id === name.replace(' ', ':'))?.summary ?? ''
     const entries = Object.entries(groups).flatMap(([title, entries]) =>
       entries.map((entry) => ({
         title,
-        hint: typeof entry === 'string' ? ([entry, meaningOf(entry)] as const) : entry,
+        hint: typeof entry === 'string' ? ([entry, summaryOf(entry)] as const) : entry,
       })),
     )
     const lines = hintLines(entries.map(({ hint }) => hint))
@@ -102,10 +105,10 @@ export class Overview extends TroopCommand {
         ...hintLines([['troop status', 'check whether it is up to date'], explain, help]),
       ])
     }
-    const { summary, laggingOrFailed: others, hasWarnings } = agreementOf(cluster.members)
-    this.printer.line(others.length > 0 ? 'error' : hasWarnings ? 'warn' : 'ok', summary)
+    const { summary, laggingOrFailed: unhealthyNodes, hasWarnings } = agreementOf(cluster.members)
+    this.printer.line(unhealthyNodes.length > 0 ? 'error' : hasWarnings ? 'warn' : 'ok', summary)
     const remedy: Hint[] =
-      others.length > 0 ? [['troop cluster members', 'see details and how to fix it']] : []
+      unhealthyNodes.length > 0 ? [['troop cluster members', 'see details and how to fix it']] : []
     this.printLines(['', ...hintLines([...remedy, explain, help])])
   }
 }

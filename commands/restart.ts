@@ -31,15 +31,15 @@ export class Restart extends TroopCommand {
     this.printNotices(loaded)
     const node = await NodeClient.find(loaded.config.working_dir)
     if (node) {
-      // The checks below then have the rights that the new node will have.
+      // Switch users first, so that the checks below run with the new node's permissions.
       const uid = await becomeNodeUser(node.workingDir)
       if (uid !== undefined) this.printer.line('info', `Restarting as the node's user (uid ${uid})`)
-      // A node that hangs is restarted, too.
+      // Ignore errors, so that an unresponsive node can be restarted too.
       const status = await node.withConnection((client) => client.status()).catch(() => undefined)
       Object.assign(process.env, { ...status?.variables, ...process.env })
       loaded = await loadConfig({ path: loaded.path })
-      if (await this.#refuseFiles(loaded)) return
-      if (status?.ready && !flags.force && (await this.#refuseOutage(loaded, node, status))) return
+      if (await this.#rejectIfFilesInvalid(loaded)) return
+      if (status?.ready && !flags.force && (await this.#rejectIfNotRestartable(loaded, node, status))) return
       if (status?.foreground) this.printer.line('warn', foregroundWarning)
     }
     await this.warnRoot(loaded)
@@ -52,11 +52,18 @@ export class Restart extends TroopCommand {
     }
   }
 
-  /** Returns true if the node could not start again. */
-  async #refuseOutage(loaded: LoadedConfig, node: NodeClient, { activeKey }: NodeStatus): Promise<boolean> {
+  /**
+   * Prints an error and returns true if the node would be unable to start again, e.g. during a Postgres
+   * outage.
+   */
+  async #rejectIfNotRestartable(
+    loaded: LoadedConfig,
+    node: NodeClient,
+    { activeKey }: NodeStatus,
+  ): Promise<boolean> {
     const { requireRestartable } = await import('../src/node/host/restart-check.ts')
     try {
-      // Versions up to 0.2.0 do not know the question.
+      // Nodes up to version 0.2.0 do not support `wouldPause`.
       await requireRestartable(loaded, activeKey, () =>
         node.withConnection((client) => client.wouldPause()).catch(() => false),
       )
@@ -69,20 +76,23 @@ export class Restart extends TroopCommand {
     }
   }
 
-  /** Returns true if the files that the node applies have errors, with which it could not start again. */
-  async #refuseFiles(loaded: LoadedConfig): Promise<boolean> {
+  /**
+   * Prints the errors and returns true if the files that the node applies at startup are invalid, which would
+   * prevent it from starting again.
+   */
+  async #rejectIfFilesInvalid(loaded: LoadedConfig): Promise<boolean> {
     const { apply, apply_text, apply_env, apply_skip_unknown } = loaded.config
     const files = [...(await readFiles(apply, process.cwd())), ...inlineFiles(apply_text)]
     if (files.length === 0) return false
     const { errors, secrets } = await readGateway(files, loaded, apply_env)
-    const refused = errors
+    const blockingErrors = errors
       .map((error) => secrets.maskError(error.toJSON()))
       .filter(({ code }) => !(apply_skip_unknown && code === 'not-supported'))
-    if (refused.length === 0) return false
+    if (blockingErrors.length === 0) return false
     process.exitCode = 1
     printErrors(
       this.printer,
-      refused.map(withSkipUnknownHint),
+      blockingErrors.map(withSkipUnknownHint),
       appliedNames(loaded.config).join(' and '),
       'Not restarted: ',
     )

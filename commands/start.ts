@@ -40,7 +40,8 @@ export class Start extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(Start)
     if (flags.launched) return this.#runLaunched(flags.config)
-    // As settings, the flags reach the background process and hold after a reload.
+    // Pass the flags as environment variables, so that they reach the background process and survive a
+    // reload.
     if (flags.apply) process.env.TROOP_APPLY = flags.apply.map((name) => resolve(this.callerDir, name)).join()
     if (flags.env) process.env.TROOP_APPLY_ENV = 'true'
     if (flags['skip-unknown']) process.env.TROOP_APPLY_SKIP_UNKNOWN = 'true'
@@ -58,7 +59,7 @@ export class Start extends TroopCommand {
       if (flags.foreground) await this.#runInForeground(loaded)
       else await this.launchNode(loaded, flags.timeout)
     } catch (error) {
-      // An interrupted start is no failure.
+      // An interrupted startup is not a failure.
       if (codeOf(error) === 'start-interrupted') this.printError(error)
       else await this.reportFailedStart(error, loaded)
     }
@@ -74,7 +75,7 @@ export class Start extends TroopCommand {
       foreground: true,
     })
     this.printer.line('ok', 'Started')
-    await ended(node)
+    await waitUntilStopped(node)
   }
 
   /** Runs in the background process. */
@@ -91,11 +92,11 @@ export class Start extends TroopCommand {
       })
       await notifyLauncher({ kind: 'serving' })
       if (process.connected) process.disconnect()
-      await ended(node)
+      await waitUntilStopped(node)
     } catch (error) {
       const hint = error instanceof TroopError ? error.hint : undefined
-      const isListed = error instanceof PortTaken || error instanceof FilesRefused
-      const { ports, errors }: StartFailureDetails = isListed ? error : {}
+      const hasDetails = error instanceof PortTaken || error instanceof FilesRefused
+      const { ports, errors }: StartFailureDetails = hasDetails ? error : {}
       await notifyLauncher({ kind: 'failed', message: describeError(error), hint, ports, errors })
       throw error
     }
@@ -103,8 +104,8 @@ export class Start extends TroopCommand {
 }
 
 /**
- * Returns the variables for reloads, and removes the keys of the keyring from those that workers, plugins and
- * child processes inherit.
+ * Returns a copy of the environment for reloads, and removes the keyring keys from `process.env` so that
+ * workers, plugins and child processes do not inherit them.
  */
 function takeEnvironment(): NodeJS.ProcessEnv {
   const env = { ...process.env }
@@ -112,13 +113,19 @@ function takeEnvironment(): NodeJS.ProcessEnv {
   return env
 }
 
-/** A thread that blocks in a system call would keep the process alive. */
-async function ended(node: StartedNode): Promise<void> {
+/**
+ * Waits until the node has stopped. Kills the process if a thread is stuck in a system call, which would
+ * otherwise keep it alive.
+ */
+async function waitUntilStopped(node: StartedNode): Promise<void> {
   await node.stopped
   if (node.hasHangingThreads) process.kill(process.pid, 'SIGKILL')
 }
 
-/** A start in the background runs no node itself, so the node's code is loaded only here. */
+/**
+ * Imports the node's code lazily, because the CLI process does not need it when it launches a node in the
+ * background.
+ */
 async function startNode(options: NodeOptions): Promise<RunningNode> {
   const node = await import('../src/node/node.ts')
   return node.startNode(options, (await import('../src/features/features.ts')).features)

@@ -10,8 +10,8 @@ import { workingDirAt } from '../src/node/host/working-dir.ts'
 import { describeLogReach } from '../src/reports/log-reach.ts'
 
 /**
- * `degraded`: the process runs, but does not respond or does not serve. `waiting`: its start waits for
- * Postgres.
+ * `degraded`: the process is running, but is not responding or not serving traffic. `waiting`: startup is
+ * waiting for Postgres or a control plane.
  */
 type State =
   | { state: 'running'; status: NodeStatus }
@@ -34,31 +34,34 @@ export class Status extends TroopCommand {
         this.printJson({ state: 'elsewhere', reason: describeError(error) })
       throw error
     })
-    const found = await stateOf(node)
-    process.exitCode = found.state === 'running' ? 0 : 1
-    if (flags.json) this.printJson(reported(found))
-    else if (found.state === 'waiting')
-      this.printer.line('error', `process ${found.pid} waits for ${awaitedBy(found.status)}: ${found.reason}`)
-    else if (found.state === 'degraded' && found.status?.excluded) {
-      const { hint } = found.status.excluded
-      const reason = `process ${found.pid} runs and does not serve: ${found.reason}`
+    const nodeState = await stateOf(node)
+    process.exitCode = nodeState.state === 'running' ? 0 : 1
+    if (flags.json) this.printJson(toJsonState(nodeState))
+    else if (nodeState.state === 'waiting')
+      this.printer.line(
+        'error',
+        `process ${nodeState.pid} waits for ${awaitedDependency(nodeState.status)}: ${nodeState.reason}`,
+      )
+    else if (nodeState.state === 'degraded' && nodeState.status?.excluded) {
+      const { hint } = nodeState.status.excluded
+      const reason = `process ${nodeState.pid} runs and does not serve: ${nodeState.reason}`
       this.printer.line('error', reason, hint === undefined ? [] : [hint])
-    } else if (!isTerminal(process.stdout)) this.#print(found)
-    else if (found.state === 'stopped') {
+    } else if (!isTerminal(process.stdout)) this.#print(nodeState)
+    else if (nodeState.state === 'stopped') {
       this.printer.line('error', 'No node is running on this machine.', ['troop start'])
-    } else if (found.state === 'degraded') {
-      const reason = `process ${found.pid} runs and does not serve: ${found.reason}`
+    } else if (nodeState.state === 'degraded') {
+      const reason = `process ${nodeState.pid} runs and does not serve: ${nodeState.reason}`
       this.printer.line('error', reason, ['troop restart'])
     } else {
-      const usualLog = found.status.foreground
+      const defaultLogFile = nodeState.status.foreground
         ? undefined
         : workingDirAt((node as NodeClient).workingDir).logFile
-      const logFile = config.log_output ?? usualLog
+      const logFile = config.log_output ?? defaultLogFile
       this.printLines(
         statusReport(await viewNode(node as NodeClient), path, logFile === 'off' ? undefined : logFile),
       )
     }
-    if (!flags.json && found.state === 'running') this.#printProblems(found.status)
+    if (!flags.json && nodeState.state === 'running') this.#printProblems(nodeState.status)
   }
 
   #printProblems(status: NodeStatus): void {
@@ -66,16 +69,19 @@ export class Status extends TroopCommand {
       if (message !== undefined) this.printer.line('warn', message, hint === undefined ? [] : [hint])
   }
 
-  #print(found: Exclude<State, { state: 'waiting' }>): void {
-    if (found.state === 'stopped') {
+  #print(nodeState: Exclude<State, { state: 'waiting' }>): void {
+    if (nodeState.state === 'stopped') {
       this.printer.line('error', 'Troop is not running')
-    } else if (found.state === 'degraded') {
-      this.printer.line('info', `process ${found.pid}: ${found.reason}`)
+    } else if (nodeState.state === 'degraded') {
+      this.printer.line('info', `process ${nodeState.pid}: ${nodeState.reason}`)
       const advice = 'Some services required by Troop are not running. Please execute "troop restart"!'
       this.printer.line('error', advice)
     } else {
-      this.printer.line('info', `Troop is running${isOnCopy(found) ? `, degraded: ${onCopyReason}` : ''}`)
-      for (const [name, value] of details(found.status)) {
+      this.printer.line(
+        'info',
+        `Troop is running${isServingFromLocalCopy(nodeState) ? `, degraded: ${localCopyReason}` : ''}`,
+      )
+      for (const [name, value] of details(nodeState.status)) {
         this.printer.plain(`       ${name.padEnd(18)} ${value}`)
       }
     }
@@ -100,23 +106,23 @@ async function stateOf(node: NodeClient | undefined): Promise<State> {
   return { state: 'running', status }
 }
 
-function awaitedBy({ link }: NodeStatus): string {
+function awaitedDependency({ link }: NodeStatus): string {
   return link ? 'a control plane' : 'Postgres'
 }
 
-const onCopyReason = 'it runs from its local copy'
+const localCopyReason = 'it runs from its local copy'
 
-function isOnCopy(found: State): boolean {
-  return found.state === 'running' && found.status.copy?.resumedMs !== undefined
+function isServingFromLocalCopy(nodeState: State): boolean {
+  return nodeState.state === 'running' && nodeState.status.copy?.resumedMs !== undefined
 }
 
 /**
- * A node that runs from its copy reports `degraded`. It serves, so the exit code stays 0 and no restart is
- * advised.
+ * Reports a node as `degraded` if it runs from its local copy (its on-disk replica of the configuration). It
+ * still serves traffic, so the exit code stays 0 and no restart is advised.
  */
-function reported(found: State): State {
-  if (found.state !== 'running' || !isOnCopy(found)) return found
-  return { ...found, state: 'degraded', pid: found.status.pid, reason: onCopyReason }
+function toJsonState(nodeState: State): State {
+  if (nodeState.state !== 'running' || !isServingFromLocalCopy(nodeState)) return nodeState
+  return { ...nodeState, state: 'degraded', pid: nodeState.status.pid, reason: localCopyReason }
 }
 
 function details(status: NodeStatus): [string, string][] {
@@ -126,17 +132,17 @@ function details(status: NodeStatus): [string, string][] {
     ['pid', String(status.pid)],
     ['up for', `${Math.round(status.uptimeMs / 1000)} s`],
     ['position', String(status.position ?? 'not loaded')],
-    ['workers', workersInWords(status.workers)],
+    ['workers', describeWorkers(status.workers)],
     ['datastore', describeDatastore(status)],
     ...(status.link?.carrier ? [['linked to', status.link.carrier] as [string, string]] : []),
     ...sponsorDetails(status),
-    ...certaintyDetails(status),
+    ...freshnessDetails(status),
     ...Object.entries(status.listeners),
   ]
 }
 
-/** Nodes of older versions report none of these. */
-function certaintyDetails({ datastoreAnswers, freshnessMs, copy, history }: NodeStatus): [string, string][] {
+/** Nodes of older versions report none of these fields. */
+function freshnessDetails({ datastoreAnswers, freshnessMs, copy, history }: NodeStatus): [string, string][] {
   const lines: [string, string][] = []
   if (!datastoreAnswers && freshnessMs !== undefined)
     lines.push(['up to date', describeFreshness(freshnessMs)])
@@ -145,6 +151,6 @@ function certaintyDetails({ datastoreAnswers, freshnessMs, copy, history }: Node
   return lines
 }
 
-function workersInWords({ running, wanted, hanging = 0 }: NodeStatus['workers']): string {
+function describeWorkers({ running, wanted, hanging = 0 }: NodeStatus['workers']): string {
   return `${running} of ${wanted}${hanging > 0 ? `, and ${hanging} that hang${hanging === 1 ? 's' : ''}` : ''}`
 }

@@ -23,7 +23,7 @@ export class Tail extends AdminCommand {
     ...adminFlags,
     json: Flags.boolean({ description: 'print one line of JSON per request' }),
   }
-  /** Standard output has only requests. */
+  /** Errors go to stderr even with --json, so that stdout contains only requests. */
   protected override printsJsonErrors = false
 
   override async run(): Promise<void> {
@@ -39,9 +39,9 @@ export class Tail extends AdminCommand {
     interrupt: AbortSignal,
     { json, count = Number.POSITIVE_INFINITY }: { json: boolean; count: number | undefined },
   ): Promise<void> {
-    const question = { signal: interrupt, sinceVersion: recordsVersion }
+    const streamOptions = { signal: interrupt, sinceVersion: recordsVersion }
     let shown = 0
-    for await (const received of streamFromAdmin(admin, path, question, systemClock)) {
+    for await (const received of streamFromAdmin(admin, path, streamOptions, systemClock)) {
       const event = received as TailEvent
       if (event[0] !== 'request') {
         this.#printNotice(event)

@@ -67,16 +67,16 @@ export class Undo extends ApplyingCommand {
   override async run(): Promise<void> {
     this.printsJsonErrors = this.argv.includes('--json')
     const { args, flags } = await this.parse(Undo)
-    const undone = parseUndoSelection(args.change, args.name, flags)
+    const selection = parseUndoSelection(args.change, args.name, flags)
     const admin = await this.findAdmin(flags)
-    const request = { ...undone, message: flags.message, show_secrets: flags['show-secrets'] }
+    const request = { ...selection, message: flags.message, show_secrets: flags['show-secrets'] }
     const plan = await requestReport(admin, '/config/undo/plan', request, 'Planning', undoReport)
     if (plan.outcome === 'refused') return this.finish(plan, 'the undo', flags)
     if (!flags.json) this.#printUndo(plan, flags.by)
     if (flags['dry-run']) return this.endDryRun(plan, subjectOf(plan), flags)
-    const refusal = await agreement(plan, flags)
-    if (refusal) return this.finish({ ...plan, outcome: 'refused', errors: [refusal] }, 'the undo', flags)
-    await this.#undo(admin, plannedChanges(undone, plan), plan, flags)
+    const rejection = await confirmUndo(plan, flags)
+    if (rejection) return this.finish({ ...plan, outcome: 'refused', errors: [rejection] }, 'the undo', flags)
+    await this.#undo(admin, plannedChanges(selection, plan), plan, flags)
   }
 
   #printUndo(plan: UndoReport, by: string | undefined): void {
@@ -86,19 +86,19 @@ export class Undo extends ApplyingCommand {
 
   async #undo(
     admin: AdminAccess,
-    undone: Partial<UndoRequest>,
+    selection: Partial<UndoRequest>,
     plan: UndoReport,
     flags: UndoOptions,
   ): Promise<void> {
     const request = {
-      ...undone,
+      ...selection,
       planned_at: plan.position,
       allow_opening: flags['allow-opening'] || plan.openings.length > 0,
       message: flags.message,
       timeout_ms: flags.timeout,
       show_secrets: flags['show-secrets'],
     }
-    this.retry = `Run ${this.undoCommand(formatUndoSelection(undone), flags)}. It changes nothing if the undo was saved.`
+    this.retry = `Run ${this.undoCommand(formatUndoSelection(selection), flags)}. It changes nothing if the undo was saved.`
     const startedAt = systemClock.monotonic()
     const report = await requestReport(admin, '/config/undo', request, 'Undoing', undoReport)
     const subject = report.outcome === 'refused' ? 'the undo' : subjectOf(plan)
@@ -107,8 +107,8 @@ export class Undo extends ApplyingCommand {
 }
 
 /**
- * Names the positions of the plan, since there may be newer changes by now. The filters stay, so a node of
- * 0.3.0 refuses the request, and does not take back the whole range.
+ * Pins the request to the change numbers in the plan, since newer changes may exist by now. The filters are
+ * kept so that a 0.3.0 node rejects the request instead of undoing the whole range.
  */
 function plannedChanges(
   { since, actor, tags }: Partial<UndoRequest>,
@@ -127,9 +127,12 @@ function subjectOf(plan: UndoReport): string {
   return `the configuration before ${nameOfRange(rangeOf(plan))}`
 }
 
-/** Returns why the undo may not happen. One question covers the openings and the deletes. */
-async function agreement(plan: UndoReport, flags: UndoOptions): Promise<ReportedError | undefined> {
-  const mayAsk = !flags.yes && !flags.json
-  if (plan.openings.length > 0 && !flags['allow-opening']) return confirmOpenings(plan, mayAsk)
-  return plan.delete > 0 && !flags.yes ? confirmOperation(plan, 'delete', mayAsk) : undefined
+/**
+ * Prompts for confirmation if needed, and returns an error if it is not given. A single prompt covers both
+ * deletions and openings (changes that allow requests that are currently rejected).
+ */
+async function confirmUndo(plan: UndoReport, flags: UndoOptions): Promise<ReportedError | undefined> {
+  const canPrompt = !flags.yes && !flags.json
+  if (plan.openings.length > 0 && !flags['allow-opening']) return confirmOpenings(plan, canPrompt)
+  return plan.delete > 0 && !flags.yes ? confirmOperation(plan, 'delete', canPrompt) : undefined
 }

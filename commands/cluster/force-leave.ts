@@ -34,15 +34,16 @@ export class ClusterForceLeave extends TroopCommand {
     )
   }
 
-  async #removeOne(client: ControlClient, text: string, prune: boolean): Promise<void> {
-    const names = findNames((await client.positions()).members, text)
-    if (names.length > 1) throw new NodeAmbiguous(text, names)
-    const [name = text] = names
-    if (!(await client.forceLeave({ name, prune }))) throw new NodeUnknown(text)
+  async #removeOne(client: ControlClient, query: string, prune: boolean): Promise<void> {
+    const names = findNames((await client.positions()).members, query)
+    if (names.length > 1) throw new NodeAmbiguous(query, names)
+    const [name = query] = names
+    if (!(await client.forceLeave({ name, prune }))) throw new NodeUnknown(query)
     this.printer.line('ok', `${name} has left the cluster`)
   }
 
   async #removeFailed(client: ControlClient, prune: boolean): Promise<void> {
+    // `silent` nodes were removed. `beating` nodes were kept because they still send heartbeats.
     const { silent, beating } = await client.removeFailed({ prune })
     for (const name of silent) this.printer.line('ok', `${name} has left the cluster`)
     for (const name of beating)

@@ -1,7 +1,7 @@
 import { systemRandom } from '../../src/base/random.ts'
 import { TroopCommand } from '../../src/cli/troop-command.ts'
 
-/** The longer of two sizes that `cluster.encrypt` accepts. */
+/** The larger of the two key sizes that `cluster.encrypt` accepts. */
 const keyBytes = 32
 
 export class ClusterKeygen extends TroopCommand {

@@ -12,7 +12,7 @@ import { findDegradedNodes, type MemberPosition } from '../../src/reports/node-r
 /** Refresh interval of `--watch`. */
 const watchIntervalMs = 1000
 
-const notAliveCode = 2
+const notAliveExitCode = 2
 
 export class ClusterMembers extends TroopCommand {
   static override summary = 'List the nodes, with advice for any that have failed'
@@ -35,32 +35,34 @@ export class ClusterMembers extends TroopCommand {
     const { flags } = await this.parse(ClusterMembers)
     this.printToStderr()
     const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
-    const wanted = flags.status === 'active' ? 'alive' : flags.status
+    const statusFilter = flags.status === 'active' ? 'alive' : flags.status
     if (flags.watch) {
-      await node.withConnection((client) => untilInterrupted((signal) => this.#watch(client, wanted, signal)))
+      await node.withConnection((client) =>
+        untilInterrupted((signal) => this.#watch(client, statusFilter, signal)),
+      )
       // Moves past the `^C` that the terminal prints.
       if (process.stdout.isTTY) this.output.plain('')
       return
     }
     const { members } = await node.withConnection((client) => client.positions())
-    const listed = inState(members, wanted)
+    const listed = filterByStatus(members, statusFilter)
     if (flags['exit-code'] && members.some(({ status }) => status !== 'alive' && status !== 'left'))
-      process.exitCode = notAliveCode
+      process.exitCode = notAliveExitCode
     if (flags.json) return this.printJson(listed)
     this.printLines(this.#lines(listed))
-    // The report for a terminal has these sentences already.
+    // The terminal report already includes these warnings.
     if (!process.stdout.isTTY)
-      for (const sentence of describeDegradedNodes(findDegradedNodes(listed)))
-        this.printer.line('warn', sentence)
+      for (const warning of describeDegradedNodes(findDegradedNodes(listed)))
+        this.printer.line('warn', warning)
   }
 
-  async #watch(client: ControlClient, wanted: string | undefined, signal: AbortSignal): Promise<void> {
+  async #watch(client: ControlClient, statusFilter: string | undefined, signal: AbortSignal): Promise<void> {
     const live = new LiveLines(process.stdout)
-    const news = new MemberDiff()
+    const memberDiff = new MemberDiff()
     while (!signal.aborted) {
       const { members } = await client.positions()
-      if (process.stdout.isTTY) live.show(this.#lines(inState(members, wanted)))
-      else this.printLines(this.#lines(news.of(members, wanted)))
+      if (process.stdout.isTTY) live.show(this.#lines(filterByStatus(members, statusFilter)))
+      else this.printLines(this.#lines(memberDiff.of(members, statusFilter)))
       await systemClock.sleep(watchIntervalMs, signal)
     }
   }
@@ -72,6 +74,9 @@ export class ClusterMembers extends TroopCommand {
   }
 }
 
-function inState(members: readonly MemberPosition[], wanted: string | undefined): readonly MemberPosition[] {
-  return members.filter(({ status }) => wanted === undefined || status === wanted)
+function filterByStatus(
+  members: readonly MemberPosition[],
+  statusFilter: string | undefined,
+): readonly MemberPosition[] {
+  return members.filter(({ status }) => statusFilter === undefined || status === statusFilter)
 }

@@ -14,15 +14,15 @@ export class ClusterReachability extends TroopCommand {
     const { flags } = await this.parse(ClusterReachability)
     if (flags.json) this.printToStderr()
     const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
-    const reaches = await node.withConnection((client) => client.reachability())
-    const broken = brokenLinks(reaches)
+    const pingResults = await node.withConnection((client) => client.reachability())
+    const broken = brokenLinks(pingResults)
     process.exitCode = broken.length === 0 ? 0 : 1
-    if (flags.json) return this.printJson(reaches)
+    if (flags.json) return this.printJson(pingResults)
 
-    this.printLines(reachLines(reaches, this.output.paint))
-    // Scripts read one line with the whole names for each link.
+    this.printLines(reachLines(pingResults, this.output.paint))
+    // For scripts, print one line per broken link, with full node names.
     const lines = isTerminal(process.stdout)
-      ? brokenLinkMessages(broken, shortNames(reaches))
+      ? brokenLinkMessages(broken, shortNames(pingResults))
       : broken.map(({ from, to, why }) => `${from} does not reach ${to}: ${why}`)
     for (const line of lines) this.printer.line('error', line)
     if (broken.length === 0) this.printer.line('ok', 'Every node reaches every other one')

@@ -10,8 +10,8 @@ import type { ControlClient } from '../../src/node/control/control.ts'
 
 const verifyTimeoutMs = 60_000
 
-/** Without a terminal, a line reports the progress this often. */
-const progressGapMs = 10_000
+/** How often a progress line is printed if stderr is not a terminal. */
+const progressIntervalMs = 10_000
 
 export class ClusterVerify extends TroopCommand {
   static override summary = "Verify each node's configuration against Postgres"
@@ -29,31 +29,31 @@ export class ClusterVerify extends TroopCommand {
     const { flags } = await this.parse(ClusterVerify)
     if (flags.json) this.printToStderr()
     const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
-    const audits = await node.withConnection(async (client) => {
-      const verdictOf = await compareWithProgress(client, flags.timeout)
+    const reportsByNode = await node.withConnection(async (client) => {
+      const copyResultOf = await compareWithProgress(client, flags.timeout)
       const reports = [...(await compareCaches(client.verify, flags.timeout))]
       return Object.fromEntries(
-        reports.map(([name, report]) => [name, withCopyResult(report, verdictOf(name))]),
+        reports.map(([name, report]) => [name, withCopyResult(report, copyResultOf(name))]),
       )
     })
-    process.exitCode = Object.values(audits).every(isConsistent) ? 0 : 1
-    if (flags.json) return this.printJson(audits)
-    for (const [name, answer] of Object.entries(audits)) {
-      const { text, details } = describeVerifyReport(answer)
-      this.printer.line(isConsistent(answer) ? 'ok' : 'error', `${name}: ${text}`, details)
+    process.exitCode = Object.values(reportsByNode).every(isConsistent) ? 0 : 1
+    if (flags.json) return this.printJson(reportsByNode)
+    for (const [name, nodeReport] of Object.entries(reportsByNode)) {
+      const { text, details } = describeVerifyReport(nodeReport)
+      this.printer.line(isConsistent(nodeReport) ? 'ok' : 'error', `${name}: ${text}`, details)
     }
   }
 }
 
 function compareWithProgress(client: ControlClient, limitMs: number): ReturnType<typeof compareCopies> {
-  const act = 'Comparing local copies'
-  const live = isTerminal(process.stderr) ? new Progress(process.stderr, act) : undefined
-  let dueMs = systemClock.monotonic() + progressGapMs
+  const label = 'Comparing local copies'
+  const live = isTerminal(process.stderr) ? new Progress(process.stderr, label) : undefined
+  let nextLineAtMs = systemClock.monotonic() + progressIntervalMs
   const show = (rows: number) => {
     live?.advance(`${rows} entities`)
-    if (systemClock.monotonic() < dueMs) return
-    dueMs = systemClock.monotonic() + progressGapMs
-    new Printer(process.stderr).step(`${act}: ${rows} entities`)
+    if (systemClock.monotonic() < nextLineAtMs) return
+    nextLineAtMs = systemClock.monotonic() + progressIntervalMs
+    new Printer(process.stderr).step(`${label}: ${rows} entities`)
   }
   return compareCopies(client.compareCopies, limitMs, show).finally(() => live?.stop())
 }

@@ -9,7 +9,7 @@ import { showSecretsFlag } from '../../src/cli/troop-command.ts'
 import type { ConfigurationRequest } from '../../src/reports/configuration-change.ts'
 import { shadowMs } from '../../src/reports/shadow-report.ts'
 
-const shadowChoice = (effect: string) =>
+const shadowOptionFlag = (effect: string) =>
   Flags.boolean({ dependsOn: ['shadow'], description: `with --shadow, ${effect}` })
 
 export class ConfigApply extends ApplyingCommand {
@@ -42,9 +42,9 @@ export class ConfigApply extends ApplyingCommand {
       'test the plan against live requests for this long before applying it, e.g. 30s',
       shadowMs,
     ),
-    'allow-guard-changes': shadowChoice('allow security plugins to be changed or removed'),
-    'allow-unjudged': shadowChoice('allow changes that might reject requests but cannot be tested'),
-    strict: shadowChoice('also stop if an address, path or header would change'),
+    'allow-guard-changes': shadowOptionFlag('allow security plugins to be changed or removed'),
+    'allow-unjudged': shadowOptionFlag('allow changes that might reject requests but cannot be tested'),
+    strict: shadowOptionFlag('also stop if an address, path or header would change'),
     'show-secrets': showSecretsFlag,
     ...watchFlags,
     ...applyFlags,

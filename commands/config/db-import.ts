@@ -15,8 +15,8 @@ export class ConfigDbImport extends DatastoreCommand {
     const { report } = await this.withDatastore(async (schema, { apply_env, apply_skip_unknown }) => {
       const request = { ...contentsOf(files, apply_env), skip_unknown: apply_skip_unknown }
       await schema.migrate((line) => this.printer.line('info', line))
-      // With Kong, the file adds to the tables. The first start would take a gateway with only the file for
-      // complete.
+      // In Kong, `db_import` adds to the existing tables, so import Kong's tables first. Otherwise the first
+      // startup would find the file's entities and treat the gateway as already imported.
       await schema.importIfDue((line) => this.printer.line('info', line))
       return (await schema.configuration()).apply(
         configurationRequest.parse(request),

@@ -24,7 +24,7 @@ import {
 } from '../../src/reports/configuration-change.ts'
 import { type ConfigurationDifference, configurationDifference } from '../../src/reports/history.ts'
 
-/** For files, `to` is null, and so is `from` if they have errors. */
+/** When comparing with files, `to` is null. `from` is also null if the files have errors. */
 interface Difference extends Omit<ConfigurationDifference, 'from' | 'to'> {
   readonly from: number | null
   readonly to: number | null
@@ -78,7 +78,8 @@ export class ConfigDiff extends TroopCommand {
     const { args, flags } = await this.parse(ConfigDiff)
     const { from, to, paths } = parseSides(args.sides)
     if (paths.length === 0 && flags.tags !== undefined) throw new Errors.CLIError('--tags requires files')
-    const files = paths.length > 0 ? await readFiles(paths, this.callerDir).catch(withForms) : undefined
+    const files =
+      paths.length > 0 ? await readFiles(paths, this.callerDir).catch(rethrowWithTimeFormats) : undefined
     const admin = await this.findAdmin(flags)
     const scope = {
       tags: splitList(flags.tags ?? ''),
@@ -94,14 +95,14 @@ export class ConfigDiff extends TroopCommand {
     else this.#print(difference, files ? describeFiles(files) : `change ${difference.to}`)
   }
 
-  #print(difference: Difference, second: string): void {
+  #print(difference: Difference, toLabel: string): void {
     const { from, changes, errors, warnings } = difference
     printErrorLines(this.printer, warnings)
-    if (errors.length > 0) printErrors(this.printer, errors.map(withSkipUnknownHint), second)
-    else if (changes.length === 0) this.output.plain(`No difference between change ${from} and ${second}.`)
+    if (errors.length > 0) printErrors(this.printer, errors.map(withSkipUnknownHint), toLabel)
+    else if (changes.length === 0) this.output.plain(`No difference between change ${from} and ${toLabel}.`)
     else {
-      const sum = `From change ${from} to ${second}: ${countsOf(difference)}.`
-      this.printLines([...planLines(difference, this.output.paint), '', sum])
+      const summary = `From change ${from} to ${toLabel}: ${formatCounts(difference)}.`
+      this.printLines([...planLines(difference, this.output.paint), '', summary])
     }
   }
 }
@@ -119,12 +120,15 @@ function parseSides(sides: readonly string[]) {
   return { from: moments[0], to: moments[1], paths }
 }
 
-/** A time in an unknown form is taken for the name of a file. */
-function withForms(error: unknown): never {
+/**
+ * An unparsable time is treated as a file name, so add the accepted time formats to the "file missing" error.
+ */
+function rethrowWithTimeFormats(error: unknown): never {
   if (!(error instanceof FileMissing) || error.hint !== undefined) throw error
   throw new FileMissing(error.message, `expected a file, ${momentForms}`)
 }
 
+/** Compares the configuration at two moments. A moment is a change number or a time. */
 async function compareMoments(
   admin: AdminAccess,
   query: Readonly<Record<string, unknown>>,
@@ -133,7 +137,7 @@ async function compareMoments(
   return { ...configurationDifference.parse(body), errors: [], warnings: [] }
 }
 
-/** The files count as all there is, so rows that they lack are a difference. */
+/** The files are treated as the complete configuration, so entities that they lack count as differences. */
 async function compareFiles(
   admin: AdminAccess,
   request: Partial<ConfigurationRequest>,
@@ -151,8 +155,8 @@ async function compareFiles(
   return { from, to: null, create, update, delete: plan.delete, changes, errors, warnings }
 }
 
-/** `2 created, 1 deleted` */
-function countsOf({ create, update, delete: deleted }: Difference): string {
+/** Formats the counts, e.g. `2 created, 1 deleted`. */
+function formatCounts({ create, update, delete: deleted }: Difference): string {
   const counts = Object.entries({ created: create, changed: update, deleted })
   return counts.flatMap(([word, count]) => (count > 0 ? [`${count} ${word}`] : [])).join(', ')
 }

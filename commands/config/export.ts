@@ -12,8 +12,11 @@ import { adminFlag, configFlag, TroopCommand } from '../../src/cli/troop-command
 import { workingDirAt } from '../../src/node/host/working-dir.ts'
 import { loadConfig } from '../../src/settings/config.ts'
 
-/** A copy is exported whole, and from this machine. */
-const notForCopies = ['tags', 'at', 'format', 'admin']
+/**
+ * Flags that conflict with `--copy`. The local copy (a node's on-disk replica of the configuration) is always
+ * exported in full, and from this machine.
+ */
+const flagsExcludedByCopy = ['tags', 'at', 'format', 'admin']
 
 export class ConfigExport extends TroopCommand {
   static override summary = 'Export the configuration to a file'
@@ -22,7 +25,7 @@ export class ConfigExport extends TroopCommand {
     'deterministic, so you can keep it in Git. With a read-only token, secrets are masked and the file ' +
     'cannot be applied. With --copy, the command works without Postgres or a running node, and exports ' +
     'every entity with its ID for use with "troop config import".'
-  // oclif prints empty alternatives if two flags exclude the same others.
+  // Written by hand because oclif prints empty alternatives if two flags exclude the same set of flags.
   static override usage = [
     'config export [-o <file>] [--tags <a,b>] [--at <moment>] [--format kong|deck] [--admin <url>] [-c <path>]',
     'config export --copy | --copy-dir <directory> [-o <file>] [-c <path>]',
@@ -44,12 +47,12 @@ export class ConfigExport extends TroopCommand {
     }),
     copy: Flags.boolean({
       description: 'export from the local copy of the node on this machine',
-      exclusive: notForCopies,
+      exclusive: flagsExcludedByCopy,
     }),
     'copy-dir': Flags.string({
       helpValue: '<folder>',
       description: 'export from the local copy in this directory (the one that contains rows.db)',
-      exclusive: notForCopies,
+      exclusive: flagsExcludedByCopy,
     }),
     admin: adminFlag,
     config: configFlag,
@@ -61,12 +64,12 @@ export class ConfigExport extends TroopCommand {
     const { format, tags, at, 'copy-dir': copyDir } = flags
     const read = async (write: WriteText) =>
       flags.copy || copyDir !== undefined
-        ? this.#readCopy(flags.config, copyDir, write)
-        : this.#askNode(await this.findAdmin(flags), { format, tags, at }, write)
+        ? this.#exportLocalCopy(flags.config, copyDir, write)
+        : this.#exportFromAdminApi(await this.findAdmin(flags), { format, tags, at }, write)
     await writeExport(read, flags.output, this.callerDir, this.printer)
   }
 
-  async #askNode(
+  async #exportFromAdminApi(
     admin: AdminAccess,
     query: Readonly<Record<string, unknown>>,
     write: WriteText,
@@ -92,15 +95,15 @@ export class ConfigExport extends TroopCommand {
       )
   }
 
-  async #readCopy(
+  async #exportLocalCopy(
     configPath: string | undefined,
-    given: string | undefined,
+    copyDirFlag: string | undefined,
     write: WriteText,
   ): Promise<void> {
     const loaded = await loadConfig({ path: configPath })
     const { path, copyDir } = workingDirAt(loaded.config.working_dir)
-    const folder = given === undefined ? copyDir : resolve(this.callerDir, given)
-    if (given === undefined) await this.#nameCopiesSetAside(join(path, 'copy-set-aside'))
+    const folder = copyDirFlag === undefined ? copyDir : resolve(this.callerDir, copyDirFlag)
+    if (copyDirFlag === undefined) await this.#listArchivedCopies(join(path, 'copy-set-aside'))
     const { exportCopy } = await import('../../src/node/host/copy-export.ts')
     const { summary, otherRows, warnings } = await exportCopy(folder, loaded, write)
     this.printer.line('ok', `The copy in ${folder}: ${summary}`)
@@ -109,8 +112,11 @@ export class ConfigExport extends TroopCommand {
     for (const warning of warnings) this.printer.line('warn', warning)
   }
 
-  /** The node's present copy may be that of an empty database. */
-  async #nameCopiesSetAside(parent: string): Promise<void> {
+  /**
+   * Lists the earlier copies that the node has archived, because its current copy may reflect an empty
+   * database.
+   */
+  async #listArchivedCopies(parent: string): Promise<void> {
     const names = await readdir(parent).catch(() => [])
     const flags = names.sort().map((name) => `--copy-dir ${join(parent, name)}`)
     if (flags.length > 0)

@@ -21,7 +21,7 @@ export class ConfigFromApis extends ApplyingCommand {
     'show-secrets': showSecretsFlag,
     ...applyFlags,
   }
-  /** Someone may have made a service of that name. */
+  /** Updates also need confirmation, because a service with the same name may already exist. */
   protected override readonly confirmedOperations = ['update', 'delete'] as const
 
   override async run(): Promise<void> {
@@ -36,15 +36,15 @@ export class ConfigFromApis extends ApplyingCommand {
       const subject = [entity, field].filter(Boolean).join(', ')
       this.printer.line('warn', `${subject}: ${message}`, hint === null ? [] : [hint])
     }
-    const applies = flags.apply || flags['dry-run']
+    const shouldApply = flags.apply || flags['dry-run']
     if (!hasEntities(config)) this.printer.line('warn', 'There are no APIs to convert.')
-    else if (applies) {
+    else if (shouldApply) {
       const subject = 'the converted APIs'
       const request = { files: [{ name: subject, text: config }], api_tokens: true }
       await this.apply(admin, request, subject, flags)
       return
     }
     if (flags.json) this.printJson({ config, notes, errors: [] })
-    else if (!applies) await writeConfig(config, flags.output, this.callerDir)
+    else if (!shouldApply) await writeConfig(config, flags.output, this.callerDir)
   }
 }

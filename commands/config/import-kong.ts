@@ -52,10 +52,10 @@ export class ConfigImportKong extends TroopCommand {
         `An empty gateway can import all of this${caveat}. Nothing was written.`,
       )
     }
-    const missing = await runImport(request, flags.timeout)
-    if (missing.length === 0) return this.printer.line('ok', 'Imported')
+    const unconfirmedNodes = await runImport(request, flags.timeout)
+    if (unconfirmedNodes.length === 0) return this.printer.line('ok', 'Imported')
     process.exitCode = 3
-    this.printer.line('warn', `Imported, but not confirmed by ${missing.join(', ')}`, [
+    this.printer.line('warn', `Imported, but not confirmed by ${unconfirmedNodes.join(', ')}`, [
       'nodes catch up automatically; "troop cluster positions" shows their progress',
     ])
   }

@@ -34,8 +34,8 @@ export class ConfigValidate extends TroopCommand {
     const loaded = await loadConfig({ path: flags.config })
     this.warnOfUnreadFile(loaded.path)
     const read = await readGateway(files, loaded, flags.env)
-    const toReport = (fault: FileFault) =>
-      flags['show-secrets'] ? fault.toJSON() : read.secrets.maskError(fault.toJSON())
+    const toReport = (issue: FileFault) =>
+      flags['show-secrets'] ? issue.toJSON() : read.secrets.maskError(issue.toJSON())
     const [errors, warnings] = [read.errors.map(toReport), read.warnings.map(toReport)]
     const counts = countKinds(read)
     if (errors.length > 0) process.exitCode = 1
@@ -46,12 +46,13 @@ export class ConfigValidate extends TroopCommand {
     const subject = describeFiles(files)
     if (errors.length > 0) return printErrors(this.printer, errors, subject)
     printErrorLines(this.printer, warnings)
-    const total = counts.map(([kind, count]) => `${count} ${nameOf(kind, count)}`).join(', ') || 'no entities'
+    const total =
+      counts.map(([kind, count]) => `${count} ${entityLabel(kind, count)}`).join(', ') || 'no entities'
     const verb = files.length === 1 ? 'is' : 'are'
     if (warnings.length === 0) this.output.plain(`${subject} ${verb} valid: ${total}.`)
     else {
-      const noted = warnings.length === 1 ? 'a warning' : `${warnings.length} warnings`
-      this.printer.line('warn', `${subject} ${verb} valid, with ${noted}: ${total}.`)
+      const warningCount = warnings.length === 1 ? 'a warning' : `${warnings.length} warnings`
+      this.printer.line('warn', `${subject} ${verb} valid, with ${warningCount}: ${total}.`)
     }
   }
 }
@@ -61,6 +62,6 @@ function countKinds({ entries }: GatewayFiles): [kind: string, count: number][] 
   return [...kinds].map(([kind, { length }]) => [kind, length])
 }
 
-function nameOf(kind: string, count: number): string {
+function entityLabel(kind: string, count: number): string {
   return (count === 1 ? kind.replace(/s$/, '') : kind).replaceAll('_', ' ')
 }

@@ -3,8 +3,8 @@ import { Args, Flags } from '@oclif/core'
 import { defaultDays, writeSharedPair } from '../../src/cli/shared-pair.ts'
 import { TroopCommand } from '../../src/cli/troop-command.ts'
 
-/** A hundred years serve those who want no expiry. */
-const daysMax = 36_525
+/** 100 years, for operators who effectively want no expiry. */
+const maxDays = 36_525
 
 export class HybridGenCert extends TroopCommand {
   static override summary = 'Generate a certificate for hybrid mode'
@@ -27,7 +27,7 @@ export class HybridGenCert extends TroopCommand {
       description: 'number of days the certificate is valid',
       default: defaultDays,
       min: 1,
-      max: daysMax,
+      max: maxDays,
     }),
   }
 
@@ -37,8 +37,8 @@ export class HybridGenCert extends TroopCommand {
     const key = resolve(this.callerDir, args.key ?? 'cluster.key')
     if ((args.cert !== undefined && args.key === undefined) || cert === key)
       this.error('Specify two different files, for the certificate and its key, or neither.')
-    const end = await writeSharedPair(cert, key, flags.days)
-    this.printer.line('ok', `Wrote a certificate that is valid until ${end.toISOString().slice(0, 10)}`)
+    const expiresAt = await writeSharedPair(cert, key, flags.days)
+    this.printer.line('ok', `Wrote a certificate that is valid until ${expiresAt.toISOString().slice(0, 10)}`)
     this.printLines([`cluster_cert: ${cert}`, `cluster_cert_key: ${key}`])
   }
 }

@@ -13,8 +13,8 @@ import { Progress } from '../../src/cli/progress.ts'
 import { timeoutFlag } from '../../src/cli/timeout-flag.ts'
 import type { KeyringReport } from '../../src/reports/keyring.ts'
 
-/** The time between two lines of progress without a terminal. */
-const lineIntervalMs = 10_000
+/** How often a progress line is printed if stderr is not a terminal. */
+const progressIntervalMs = 10_000
 
 const listHint = '"troop keyring list" shows the key IDs'
 
@@ -42,23 +42,23 @@ export class KeyringActivate extends KeyringCommand {
     const id = parseKeyId(args.id ?? '')
     const admin = await this.findAdmin(flags)
     const before = await this.readKeyring(admin)
-    requirePossible(before, id)
+    assertCanActivate(before, id)
     if (id === null && before.active === null) {
       if (flags.json) return this.printJson({ outcome: 'unchanged', active: null, errors: [] })
       return this.output.plain('Nothing to change. No key is active.')
     }
     for (const line of planLines(before, id)) this.printer.plain(line)
-    if (!flags.yes) await requireAgreement(id, !flags.json)
+    if (!flags.yes) await requireConfirmation(id, !flags.json)
     const { delivery, ...result } = await this.#activate(admin, before, id, flags.timeout)
     this.checkDelivery(delivery)
-    const remainder = remainderLines(before.active, id, result)
+    const followUpLines = remainderLines(before.active, id, result)
     if (flags.json) {
       this.printJson({ outcome: 'saved', active: id, ...result, ...delivery, errors: [] })
-      for (const line of remainder) this.printer.plain(line)
+      for (const line of followUpLines) this.printer.plain(line)
       return
     }
     const state = id === null ? 'Secrets are stored in clear' : `The key ${id} is active`
-    this.printLines([`${state}, on ${delivery.applied} of ${delivery.nodes} nodes.`, ...remainder])
+    this.printLines([`${state}, on ${delivery.applied} of ${delivery.nodes} nodes.`, ...followUpLines])
     this.printLagging(
       delivery,
       'The activation is saved, and each node will apply it when it reaches the database.',
@@ -69,13 +69,13 @@ export class KeyringActivate extends KeyringCommand {
     admin: AdminAccess,
     before: KeyringReport,
     id: string | null,
-    patienceMs: number,
+    timeoutMs: number,
   ): Promise<ActivationResult> {
     const progress = isTerminal(process.stderr) ? new Progress(process.stderr, 'Activating') : undefined
     let printedAtMs = systemClock.monotonic()
     const report = (step: string) => {
       progress?.step(step)
-      if (progress || systemClock.monotonic() - printedAtMs < lineIntervalMs) return
+      if (progress || systemClock.monotonic() - printedAtMs < progressIntervalMs) return
       printedAtMs = systemClock.monotonic()
       this.printer.plain(step)
     }
@@ -89,7 +89,7 @@ export class KeyringActivate extends KeyringCommand {
     }
     process.once('SIGINT', onInterrupt)
     try {
-      return await activate(admin, { id, after: before.position, patienceMs, report })
+      return await activate(admin, { id, after: before.position, patienceMs: timeoutMs, report })
     } finally {
       process.off('SIGINT', onInterrupt)
       progress?.stop()
@@ -102,7 +102,7 @@ export class KeyringActivate extends KeyringCommand {
   }
 }
 
-/** No message repeats the text, which may be a key or a part of one. */
+/** Error messages never echo the input, which may be a secret key or part of one. */
 function parseKeyId(given: string): string | null {
   const text = given.trim()
   if (/^none$/i.test(text)) return null
@@ -120,32 +120,34 @@ function parseKeyId(given: string): string | null {
   })
 }
 
-/** The node checks this too. Nobody should agree to an activation that is bound to be refused. */
-function requirePossible(report: KeyringReport, id: string | null): void {
-  const refusal = (reason: string, hint: string) =>
+/**
+ * The node checks this too, but checking here avoids prompting for an activation that is sure to be rejected.
+ */
+function assertCanActivate(report: KeyringReport, id: string | null): void {
+  const rejection = (reason: string, hint: string) =>
     new TroopError('activation-refused', `nothing was changed: ${reason}`, { hint })
-  if (report.activation) throw refusal('another activation is running', 'wait for it to finish')
+  if (report.activation) throw rejection('another activation is running', 'wait for it to finish')
   if (id === null) return
-  const lacking = nodesWithout(report, id)
-  if (lacking !== '')
-    throw refusal(
-      `the key ${id} is ${lacking}`,
+  const missingOnNodes = nodesWithout(report, id)
+  if (missingOnNodes !== '')
+    throw rejection(
+      `the key ${id} is ${missingOnNodes}`,
       `every registered node must be running and have the key in keyring_keys; ${listHint}`,
     )
 }
 
-async function requireAgreement(id: string | null, mayAsk: boolean): Promise<void> {
-  const refusal = await promptForConfirmation(
+async function requireConfirmation(id: string | null, canPrompt: boolean): Promise<void> {
+  const rejection = await promptForConfirmation(
     id === null ? 'Disable the keyring?' : `Activate ${id}?`,
-    mayAsk,
+    canPrompt,
     {
       code: 'no-answer',
       message: 'an activation requires confirmation, but prompting is not possible here',
       hint: 'run it with --yes',
     },
   )
-  if (refusal)
-    throw new TroopError(refusal.code, `nothing was changed: ${refusal.message}`, {
-      hint: refusal.hint ?? undefined,
+  if (rejection)
+    throw new TroopError(rejection.code, `nothing was changed: ${rejection.message}`, {
+      hint: rejection.hint ?? undefined,
     })
 }

@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core'
 import { describeError } from '../../src/base/errors.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
-/** The codes of `kong migrations list`, which start scripts test. */
+/** The exit codes of `kong migrations list`, which startup scripts check. */
 const exitCodes = { empty: 3, pending: 5 }
 
 export class MigrationsList extends TroopCommand {
@@ -21,7 +21,7 @@ export class MigrationsList extends TroopCommand {
     const loaded = await this.loadConfiguration(flags.config)
     const { withSchema } = await import('../../src/cli/schema.ts')
     const { modules, where } = await withSchema(loaded, async (schema) => {
-      // The list needs no key, and start scripts read its exit code.
+      // Only warn: listing does not need the keyring key, and startup scripts rely on the exit code.
       await schema.requireKey().catch((error) => this.printer.line('warn', describeError(error)))
       return { modules: await schema.list(), where: schema.description }
     })

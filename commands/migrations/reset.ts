@@ -3,7 +3,8 @@ import { Flags } from '@oclif/core'
 import { NoAnswer } from '../../src/cli/errors.ts'
 import { configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
-const question = 'Are you sure? You will lose all of your data, this operation is irreversible. [Y/n] '
+const confirmationPrompt =
+  'Are you sure? You will lose all of your data, this operation is irreversible. [Y/n] '
 
 export class MigrationsReset extends TroopCommand {
   static override summary = "Delete all of Troop's data from Postgres"
@@ -25,8 +26,9 @@ export class MigrationsReset extends TroopCommand {
           'warn',
           `The new schema will use the key ${first}, unless you list the active key ${active} first`,
         )
-      if (!flags.yes && !(await isSure())) return
+      if (!flags.yes && !(await confirmReset())) return
       await schema.reset((line) => this.printer.line('info', line))
+      // Marks the empty database as intentional, so that nodes drop their local copies and use it.
       await schema.agree()
       this.printer.line('ok', 'Schema successfully reset')
     })
@@ -34,12 +36,12 @@ export class MigrationsReset extends TroopCommand {
 }
 
 /**
- * Repeats the question until it gets a valid answer.
+ * Repeats the prompt until it gets a valid answer.
  * @throws {NoAnswer} if the input ends
  */
-async function isSure(): Promise<boolean> {
+async function confirmReset(): Promise<boolean> {
   const terminal = createInterface({ input: process.stdin, output: process.stdout })
-  terminal.setPrompt(question)
+  terminal.setPrompt(confirmationPrompt)
   terminal.prompt()
   try {
     for await (const answer of terminal) {

@@ -17,13 +17,14 @@ export class MigrationsUp extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(MigrationsUp)
     const loaded = await this.loadConfiguration(flags.config)
-    // One start script often serves both roles.
+    // Control planes and data planes often share a startup script.
     if (flags.unattended && loaded.config.role === 'data_plane')
       return this.printer.line('ok', 'A data plane has nothing to migrate')
     const { withSchema } = await import('../../src/cli/schema.ts')
     const report = (line: string) => this.printer.line('info', line)
     await withSchema(loaded, async (schema) => {
       await schema.migrate(report)
+      // Marks the database as intentional, so that nodes use it even if it is empty.
       if (!flags.unattended) await schema.agree()
       await schema.reportKongTables(report)
       await schema.index(report)

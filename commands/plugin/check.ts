@@ -37,7 +37,10 @@ export class PluginCheck extends TroopCommand {
     const { isFreeForRoutes } = await import('../../src/node/host/plugins.ts')
     const folder = resolve(this.callerDir, withoutReplacePrefix(args.folder))
     const report = await checkLuaPlugin(folder)
-    const findings = report.findings.map((one) => ({ ...one, file: relative(this.callerDir, one.file) }))
+    const findings = report.findings.map((finding) => ({
+      ...finding,
+      file: relative(this.callerDir, finding.file),
+    }))
     if (report.plugin && !isFreeForRoutes(report.plugin.name) && !args.folder.startsWith(replacePrefix)) {
       const remedy = `to run yours instead, use ${replacePrefix}${folder} in custom_plugins and for this command`
       const message = `Troop runs its own ${report.plugin.name}; ${remedy}`

@@ -27,12 +27,12 @@ export class PluginCreate extends TroopCommand {
   override async run(): Promise<void> {
     const { args, flags } = await this.parse(PluginCreate)
     const { isFreeForRoutes, validatePluginName } = await import('../../src/node/host/plugins.ts')
-    const fault = validatePluginName(args.name)
-    if (fault !== undefined) throw new NameRefused(args.name, fault)
+    const nameError = validatePluginName(args.name)
+    if (nameError !== undefined) throw new NameRefused(args.name, nameError)
     const folder = resolve(this.callerDir, flags.directory, args.name)
     const isForRoutes = isFreeForRoutes(args.name)
     const files = skeletonOf({ name: args.name, language: flags.language, isForRoutes, types: this.#types() })
-    await makeFolder(folder)
+    await createPluginDir(folder)
     for (const [path, text] of Object.entries(files)) await writeFile(join(folder, path), text)
     this.printer.line('ok', `Created ${folder}: ${Object.keys(files).join(', ')}`)
     this.printLines(this.#nextSteps(args.name, folder, flags.language))
@@ -68,24 +68,27 @@ export class PluginCreate extends TroopCommand {
     return steps.flatMap(([what, command]) => ['', `  # ${what}`, `  ${command}`])
   }
 
-  /** Sources in a checkout, declaration files in the package. */
+  /**
+   * Locates the types for the plugin's editor setup: source files in a checkout, declaration files in the
+   * installed package.
+   */
   #types(): EditorTypes {
     const { root } = this.config
     const isSource = extname(import.meta.filename) === '.ts'
-    const of = (path: string) =>
+    const typesPath = (path: string) =>
       isSource ? join(root, 'src', `${path}.ts`) : join(root, 'dist/src', `${path}.d.ts`)
-    // In a checkout, or next to the installed package.
+    // `@types` is inside a checkout, or next to the installed package.
     const roots = [join(root, 'node_modules', '@types'), join(dirname(root), '@types')]
     return {
-      troop: of('index'),
-      testing: of('testing/testing'),
+      troop: typesPath('index'),
+      testing: typesPath('testing/testing'),
       roots: roots.find((folder) => existsSync(join(folder, 'node'))),
     }
   }
 }
 
 /** @throws {WouldOverwrite} */
-async function makeFolder(folder: string): Promise<void> {
+async function createPluginDir(folder: string): Promise<void> {
   await mkdir(resolve(folder, '..'), { recursive: true })
   try {
     await mkdir(folder)

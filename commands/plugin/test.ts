@@ -25,14 +25,17 @@ export class PluginTest extends TroopCommand {
     const found = await stat(path).catch(() => undefined)
     if (!found) throw new NothingToTest(path)
     const [folder, files] = found.isDirectory() ? [path, []] : [dirname(path), [basename(path)]]
-    const words = [
+    const nodeArgs = [
       '--import',
       registrationModuleUrl(),
       '--test',
       ...(flags.watch ? ['--watch'] : []),
       ...files,
     ]
-    const runner = spawn(process.execPath, [...process.execArgv, ...words], { cwd: folder, stdio: 'inherit' })
+    const runner = spawn(process.execPath, [...process.execArgv, ...nodeArgs], {
+      cwd: folder,
+      stdio: 'inherit',
+    })
     const [code] = await once(runner, 'exit')
     process.exitCode = code ?? 1
   }

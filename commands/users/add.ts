@@ -43,8 +43,8 @@ export class UsersAdd extends UsersCommand {
     const user = reply.body as CreatedUser
     const delivery = this.checkDelivery(deliveryOf(reply))
     if (flags.json) return this.printJson({ ...user, ...delivery, errors: [] })
-    const place = `${delivery.applied} of ${delivery.nodes} nodes`
-    this.printer.plain(`Added ${name} as ${flags.role}, on ${place}. The token is shown only now.`)
+    const nodeCounts = `${delivery.applied} of ${delivery.nodes} nodes`
+    this.printer.plain(`Added ${name} as ${flags.role}, on ${nodeCounts}. The token is shown only now.`)
     this.output.plain(String(user.user_token))
     this.printLagging(delivery, 'The user is saved, and its token will work there once the change arrives.')
   }
@@ -57,7 +57,7 @@ function parseTtl(text: string): number {
   return Math.ceil(ms / 1000)
 }
 
-/** The status does not tell, since nodes that are too old for users cause a 409 too. */
+/** Checks the body, because a 409 is also returned when some nodes are too old to support users. */
 function isNameTaken({ body }: Reply): boolean {
   return isObject(body) && body.name === 'unique constraint violation'
 }

@@ -5,15 +5,15 @@ import { type Column, tableLines, unknownCell } from '../../src/cli/table.ts'
 import { UsersCommand } from '../../src/cli/users-command.ts'
 import type { User } from '../../src/reports/user-reports.ts'
 
-/** The limit of one request. */
-const sizeMax = 1000
+/** The largest page size that the Admin API accepts. */
+const maxPageSize = 1000
 
 const columns: readonly Column<User>[] = [
   { title: 'name', cell: ({ name }) => name },
   { title: 'roles', cell: ({ roles }) => roles.join() || unknownCell },
   { title: 'state', cell: ({ enabled }) => (enabled ? 'enabled' : 'disabled') },
   { title: 'expires', cell: ({ ttl }) => (ttl === null ? 'never' : `in ${spanCell(ttl * 1000)}`) },
-  // A line break or an escape sequence in a comment could feign or hide a row.
+  // A line break or an escape sequence in a comment could fake or hide a row.
   { title: 'comment', cell: ({ comment }) => comment?.replace(/\p{Cc}+/gu, ' ') || unknownCell },
 ]
 
@@ -34,7 +34,7 @@ export class UsersList extends UsersCommand {
     const users: User[] = []
     let offset: string | undefined
     do {
-      const { body } = await this.callUsersApi(admin, withQuery('', { size: sizeMax, offset }))
+      const { body } = await this.callUsersApi(admin, withQuery('', { size: maxPageSize, offset }))
       const page = body as { readonly data: readonly User[]; readonly offset?: string }
       users.push(...page.data)
       offset = page.offset
