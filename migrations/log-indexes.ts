@@ -1,17 +1,23 @@
-// The indexes of the log, apart from its primary key. A migration is a transaction, in which the build of an
-// index stops all writes. So nodes build them after the migrations (src/datastore/postgres/log-indexes.ts).
+// The secondary indexes of the change log (the `events` table). Migrations run in a transaction, where
+// building an index would block all writes, so nodes build these indexes after the migrations
+// (src/datastore/postgres/log-indexes.ts).
 import { type KyselyPlugin, RawNode, sql } from 'kysely'
 import type { Migration } from 'kysely/migration'
 
 export interface LogIndex {
   readonly name: string
-  /** Returns the text after `on events`, given the quoted schema. Another definition needs another name. */
+  /**
+   * Returns the SQL that follows `on events`, given the quoted schema. If you change a definition, also
+   * change the index name.
+   */
   readonly definition: (schema: string) => string
   /** A function that the definition calls. The build waits until a migration or a restore has created it. */
   readonly needs: string
 }
 
-/** Nothing but the speed of a query may depend on these, since they can be missing for minutes. */
+/**
+ * Only query speed may depend on these indexes, never correctness, because they can be missing for minutes.
+ */
 export const logIndexes: readonly LogIndex[] = [
   {
     name: 'events_subjects',
@@ -41,9 +47,11 @@ export function deferringLogIndexes(released: Migration): Migration {
 
 const skipLogIndexes: KyselyPlugin = {
   transformQuery({ node }) {
-    const text = RawNode.is(node) ? node.sqlFragments.join('').trim() : ''
-    const isBuild = logIndexes.some(({ name }) => text.startsWith(`create index ${name} on events `))
-    return isBuild ? RawNode.createWithSql('select') : node
+    const statement = RawNode.is(node) ? node.sqlFragments.join('').trim() : ''
+    const isIndexCreation = logIndexes.some(({ name }) =>
+      statement.startsWith(`create index ${name} on events `),
+    )
+    return isIndexCreation ? RawNode.createWithSql('select') : node
   },
   transformResult: async ({ result }) => result,
 }

@@ -1,7 +1,7 @@
-// Passes grants on to new tables and views, so that nodes and backups need no new grant after an upgrade.
+// Copies grants to new tables and views, so that nodes and backups need no new grant after an upgrade.
 import { type Kysely, sql } from 'kysely'
 
-/** Gives each role the rights on `targets` that it has on the table `model`. */
+/** Grants each role the same privileges on `targets` that it has on the table `model`. */
 export async function copyGrants(
   db: Kysely<unknown>,
   model: string,

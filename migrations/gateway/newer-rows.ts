@@ -1,8 +1,8 @@
-// Builds migrations that keep older nodes away from some rows of a table (0002_required_versions.ts). The
-// rows are a view, which is listed in `required_versions` as a table is.
+// Helpers for migrations that require a minimum node version for certain rows of a table (see
+// 0002_required_versions.ts). A view selects those rows, and is listed in `required_versions` like a table.
 //
-// Rows that exist already add no requirement: the nodes that have stored them must be able to restart during
-// the upgrade.
+// Existing rows add no requirement, because the nodes that stored them must be able to restart during the
+// upgrade.
 import { type Kysely, sql } from 'kysely'
 
 export interface NewerRows {
@@ -11,11 +11,11 @@ export interface NewerRows {
   readonly table: string
   /** The column that the view shows. Default: `id`. */
   readonly key?: string
-  /** Names the view and the triggers. */
+  /** The name of the view, which is also used in the trigger names. */
   readonly view: string
-  /** Completes "nodes with a version before … cannot serve". */
+  /** Completes the error message "nodes with a version before … cannot serve". */
   readonly subject: string
-  /** Returns the SQL condition for such a row, given the name of the row. */
+  /** Returns the SQL condition that matches the rows, given a row alias such as `new`. */
   readonly condition: (row: string) => string
   /** The SQL condition for an update that needs the version. Default: the row begins to meet `condition`. */
   readonly entering?: string
@@ -30,13 +30,13 @@ export async function requireVersion(db: Kysely<unknown>, rows: NewerRows): Prom
 
 export async function createTriggers(db: Kysely<unknown>, rows: NewerRows): Promise<void> {
   const { version, table, view, subject, condition } = rows
-  const [was, is] = ['old', 'new'].map((row) => `coalesce(${condition(row)}, false)`)
-  const [adding, removing] = [`'${version}', '${subject}'`, `'${version}'`]
+  const [oldMatches, newMatches] = ['old', 'new'].map((row) => `coalesce(${condition(row)}, false)`)
+  const [addArgs, removeArgs] = [`'${version}', '${subject}'`, `'${version}'`]
   const triggers = [
-    ['insert', 'insert', is, adding],
-    ['enter', 'update', rows.entering ?? `${is} and not ${was}`, adding],
-    ['leave', 'update', `${was} and not ${is}`, removing],
-    ['delete', 'delete', was, removing],
+    ['insert', 'insert', newMatches, addArgs],
+    ['enter', 'update', rows.entering ?? `${newMatches} and not ${oldMatches}`, addArgs],
+    ['leave', 'update', `${oldMatches} and not ${newMatches}`, removeArgs],
+    ['delete', 'delete', oldMatches, removeArgs],
   ]
   for (const [suffix, operation, when, values] of triggers) {
     const trigger = `create constraint trigger require_${view}_${suffix} after ${operation} on ${table}

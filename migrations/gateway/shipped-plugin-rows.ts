@@ -1,11 +1,12 @@
 // Describes the configurations of a plugin that older nodes lack, for `requireVersion`.
 import type { NewerRows } from './newer-rows.ts'
 
+/** A plugin that is bundled with Troop. */
 interface ShippedPlugin extends Pick<NewerRows, 'version' | 'view'> {
   readonly name: string
   /**
-   * Every row of the shipped plugin has these fields. A custom plugin of the same name runs on older nodes
-   * too, and stays writable.
+   * Config fields that every row of the bundled plugin has. They distinguish it from a custom plugin of the
+   * same name, which also runs on older nodes and stays writable.
    */
   readonly fields: readonly string[]
 }
