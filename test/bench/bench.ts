@@ -3,7 +3,7 @@
 // exports `bench`; toy size shows in seconds that it still works, and says nothing about speed.
 import { readdirSync } from 'node:fs'
 import { removeServers } from '../support/datastore/postgres.ts'
-import { misused, numberOf, toolArgs } from '../support/tool-args.ts'
+import { exitWithUsage, numberOf, toolArgs } from '../support/tool-args.ts'
 
 export interface BenchOptions {
   readonly toy: boolean
@@ -67,8 +67,8 @@ async function main(): Promise<void> {
     allowPositionals: true,
   })
   const name = positionals[0]
-  if (name === undefined) misused(usage, 'say which one')
-  if (!names.includes(name)) misused(usage, `no benchmark is called ${name}`)
+  if (name === undefined) exitWithUsage(usage, 'say which one')
+  if (!names.includes(name)) exitWithUsage(usage, `no benchmark is called ${name}`)
   try {
     const [nodes, minutes] = (['nodes', 'minutes'] as const).map((option) => {
       const text = values[option]

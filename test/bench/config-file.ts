@@ -8,7 +8,7 @@ import { systemClock } from '../../src/base/clock.ts'
 import { durable, testServer } from '../support/datastore/postgres.ts'
 import { markdownTable, median, quantile } from '../support/measure.ts'
 import { NodeProcess } from '../support/node/node-process.ts'
-import { Nginx, type NginxPlace } from '../support/programs/nginx.ts'
+import { Nginx, type NginxLocation } from '../support/programs/nginx.ts'
 import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
@@ -86,7 +86,7 @@ async function measureUnderLoad(services: number, options: BenchOptions): Promis
   return markdownTable([[`${services * 5} entities`, ...columns], ...rows])
 }
 
-function answering({ port }: NginxPlace): string {
+function answering({ port }: NginxLocation): string {
   return `keepalive_requests 1000000000;
     server { listen 127.0.0.1:${port}; location / { return 200 "${'x'.repeat(128)}"; } }`
 }

@@ -1,7 +1,7 @@
 // The longest time without a successful write, while a node switches the keyring on and rotates it.
 import assert from 'node:assert/strict'
 import { systemClock } from '../../src/base/clock.ts'
-import { pastTheLog } from '../support/datastore/past-the-log.ts'
+import { insertWithoutEvents } from '../support/datastore/insert-without-events.ts'
 import { durable, type TestDatabase, testServer } from '../support/datastore/postgres.ts'
 import { markdownTable } from '../support/measure.ts'
 import { testKey } from '../support/node/keyring.ts'
@@ -46,7 +46,7 @@ async function addKeys(database: TestDatabase, count: number): Promise<void> {
   await database.query(
     `insert into gateway_consumers (id, username) select md5('c' || i)::uuid, 'user-' || i from generate_series(0, 99) i`,
   )
-  await pastTheLog(database, 'gateway_keyauth_credentials', () =>
+  await insertWithoutEvents(database, 'gateway_keyauth_credentials', () =>
     database.query(`insert into gateway_keyauth_credentials (consumer, key)
       select md5('c' || i % 100)::uuid, md5(i::text) from generate_series(1, ${count}) i`),
   )

@@ -4,8 +4,8 @@ import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import { systemClock as clock } from '../../src/base/clock.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { markdownTable, mean } from '../support/measure.ts'
-import { applyToAll } from '../support/node/far-planes.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
+import { applyToAll } from '../support/node/remote-planes.ts'
 import type { BenchOptions } from './bench.ts'
 
 interface Scenario {

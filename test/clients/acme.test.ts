@@ -20,7 +20,7 @@ import { buildGoProgram } from '../support/programs/go-program.ts'
 import { Pebble, writePebbleFiles } from '../support/programs/pebble.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
-import { askUntil, nextEvent } from '../support/wait.ts'
+import { nextEvent, retryUntil } from '../support/wait.ts'
 
 const eab_hmac_key = 'zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W'
 const bindings = ['kid-1', 'kid-2'].map((kid) => [kid, eab_hmac_key] as const)
@@ -328,5 +328,5 @@ describe('acme with pebble', function () {
 /** Asks less often than `until`, since a question costs the nodes a handshake or a request. */
 async function poll<T>(ask: () => T | Promise<T>): Promise<NonNullable<T>> {
   const options = { claim: String(ask), pause: () => systemClock.sleep(400) }
-  return (await askUntil(ask, Boolean, options)) as NonNullable<T>
+  return (await retryUntil(ask, Boolean, options)) as NonNullable<T>
 }

@@ -7,7 +7,7 @@ import { type NodeProcess, patientCluster } from '../support/node/node-process.t
 import { chat, ScriptedModel } from '../support/plugins/scripted-model.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
-import { askUntil, eventually, until } from '../support/wait.ts'
+import { eventually, retryUntil, until } from '../support/wait.ts'
 
 describe('ai-budget on three nodes', () => {
   const resources = new AsyncDisposableStack()
@@ -87,7 +87,7 @@ describe('ai-budget on three nodes', () => {
       })
       // A 500 means that the store was too slow to decide.
       const post = (i: number, prompt: JsonObject) =>
-        askUntil(
+        retryUntil(
           () =>
             nodeAt(i).call(`/${policy}/v1/chat/completions`, {
               method: 'POST',

@@ -9,9 +9,9 @@ import { certificate } from '../support/network/certificate.ts'
 import { curl } from '../support/programs/curl.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
-import { inEachLane } from '../support/proxy/lanes.ts'
+import { forEachParserPath } from '../support/proxy/parser-paths.ts'
 
-inEachLane('curl', (lane) => {
+forEachParserPath('curl', (lane) => {
   let dir: string
   let upstream: Upstream
   let gateway: TestGateway

@@ -7,7 +7,7 @@ import { expect } from 'chai'
 import { stringify } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
 import { isPassword } from '../../src/model/tables/password-hash.ts'
-import { addUser, asking, emergencyToken, withUsers } from '../support/admin/users.ts'
+import { addUser, adminClientOf, emergencyToken, withUsers } from '../support/admin/users.ts'
 import { CommandLine } from '../support/cli/command-line.ts'
 import { requireShared } from '../support/contract-folder.ts'
 import { certificate, certificateKey, rootCertificate } from '../support/network/certificate.ts'
@@ -228,7 +228,7 @@ describe('decK', () => {
       const access = ['--kong-addr', node.gatewayAdmin, '--headers', `Kong-Admin-Token:${ci}`]
       await runProgram(debian, 'reset', '--force', ...access)
 
-      const root = asking(node, emergencyToken)
+      const root = adminClientOf(node, emergencyToken)
       expect((await root('GET /rbac/users')).body.data).to.have.length(2)
       expect((await root('GET /history?size=1')).body.data[0].actor).equal('user:ci')
     })
@@ -261,7 +261,8 @@ describe('decK', () => {
       await writer.sync(fileOf({ consumers }))
       for (const subject_name of ['a.test', 'b.test'])
         expect(
-          (await asking(node, emergencyToken)('POST /consumers/ann/mtls-auth', { subject_name })).status,
+          (await adminClientOf(node, emergencyToken)('POST /consumers/ann/mtls-auth', { subject_name }))
+            .status,
         ).equal(201)
 
       const dump = await reader.dump()
@@ -273,8 +274,8 @@ describe('decK', () => {
       await runProgram(debian, 'dump', '--output-file', file, ...access)
       await runProgram(debian, 'diff', '--non-zero-exit-code', '--state', file, ...access)
 
-      const [{ key }] = (await asking(node, token)('GET /key-auths')).body.data
-      const refusal = await asking(node, emergencyToken)('POST /consumers/ann/key-auth', { key })
+      const [{ key }] = (await adminClientOf(node, token)('GET /key-auths')).body.data
+      const refusal = await adminClientOf(node, emergencyToken)('POST /consumers/ann/key-auth', { key })
       expect(refusal.text).to.include('mask for a hidden secret')
       // 0.5.0 knows only the plain mask, but refuses each key that contains this.
       expect(key).to.include('{vault://')

@@ -1,7 +1,7 @@
 // A node without a copy starts on a database that was emptied under a running node.
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { expectRight, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
+import { expectCorrectStatuses, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { PgBouncer } from '../support/programs/pgbouncer.ts'
 import { requireProgram } from '../support/programs/program.ts'
@@ -48,7 +48,7 @@ describe('a new node beside the nodes of another cluster, behind PgBouncer', () 
 
   async function expectRecovery(): Promise<void> {
     await cluster.settled()
-    for (const node of cluster.nodes) expectRight(await cluster.visit(node))
+    for (const node of cluster.nodes) expectCorrectStatuses(await cluster.visit(node))
     expect(await readinessOf(added)).to.equal(200)
     await until(async () => (await cluster.sql('select name from datastore_notes')) === '')
   }
@@ -69,7 +69,7 @@ describe('a new node beside the nodes of another cluster, behind PgBouncer', () 
       expect((await added.askGateway('GET', path)).status).to.equal(200)
     expect((await cluster.troop(added, 'cluster', 'rotate-key')).code).to.equal(1)
     expect(added.output).to.include('Warning: not ready')
-    expectRight(await cluster.visit(old))
+    expectCorrectStatuses(await cluster.visit(old))
 
     const file = join(old.dir, 'gateway.yml')
     await cluster.troop(old, 'config', 'export', '--copy', '-o', file)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import {
   callers,
-  expectRight,
+  expectCorrectStatuses,
   KeyedCluster,
   takeReport,
   withoutEvents,
@@ -63,17 +63,17 @@ describe('the former local copy', () => {
       await cluster.sql('checkpoint')
       await rename(file, `${file}.away`)
     })
-    expectRight(await cluster.visit(node))
+    expectCorrectStatuses(await cluster.visit(node))
     expect(await statusOf('key-398')).to.equal(401)
     // Without its receipt, the node begins a new copy.
     await restart(() => rm(join(node.dir, 'work', 'copy', 'receipt')))
-    expectRight(await cluster.visit(node))
+    expectCorrectStatuses(await cluster.visit(node))
     expect(await statusOf('key-398')).to.equal(401)
     await eventually(async () =>
       expect((await node.askGateway('GET', '/health')).body.copy).to.equal('failed'),
     )
     await restart()
-    expectRight(await cluster.visit(node))
+    expectCorrectStatuses(await cluster.visit(node))
     expect(await exported())
       .to.include('key-396')
       .and.not.include('key-398')

@@ -8,7 +8,7 @@ import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { peerCommand } from '../support/programs/grpc-peers.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
-import { answerOf, connectHttp2 } from '../support/proxy/http2-client.ts'
+import { connectHttp2, readHttp2Response } from '../support/proxy/http2-client.ts'
 import { route } from '../support/proxy/models.ts'
 import { nextEvent, until } from '../support/wait.ts'
 
@@ -26,14 +26,14 @@ const open = (session: ClientHttp2Session, headers: OutgoingHttpHeaders = {}, wa
 const hundred = <T>(make: () => Promise<T>) => Promise.all(Array.from({ length: 100 }, make))
 
 async function codeOf(call: ClientHttp2Stream): Promise<unknown> {
-  const { headers, trailers } = await answerOf(call.end(message))
+  const { headers, trailers } = await readHttp2Response(call.end(message))
   return (trailers ?? headers)['grpc-status']
 }
 
 const misdeeds: Record<string, (session: ClientHttp2Session) => Promise<unknown>> = {
   'sends large metadata': (session) => codeOf(open(session, { a: '~'.repeat(14_000) })),
   'sends too large a message': (session) =>
-    answerOf(open(session).end(`\0\0\x50\0\0${'a'.repeat(0x50_0000)}`)),
+    readHttp2Response(open(session).end(`\0\0\x50\0\0${'a'.repeat(0x50_0000)}`)),
   async 'sends binary metadata that are no base64'(session) {
     for (const value of ['!!!', 'A', 'AA=A']) await codeOf(open(session, { 'a-bin': value }))
   },
@@ -62,7 +62,8 @@ const misdeeds: Record<string, (session: ClientHttp2Session) => Promise<unknown>
       })
   },
   async 'lets many deadlines expire'(session) {
-    for (let i = 0; i < 3; i++) await hundred(() => answerOf(open(session, { 'grpc-timeout': '20m' })))
+    for (let i = 0; i < 3; i++)
+      await hundred(() => readHttp2Response(open(session, { 'grpc-timeout': '20m' })))
   },
 }
 
@@ -98,7 +99,7 @@ for (const library of ['grpc-go', 'grpc-java'] as const)
 
       async function expectNoHarmBy(act: () => Promise<unknown>): Promise<void> {
         const call = open(bystander)
-        const answered = answerOf(call)
+        const answered = readHttp2Response(call)
         await nextEvent(call, 'response')
         await act()
         call.end(message)

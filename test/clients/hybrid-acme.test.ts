@@ -2,8 +2,8 @@
 import { connect } from 'node:tls'
 import { expect } from 'chai'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
-import { applyToAll, FarPlanes, untilCurrent } from '../support/node/far-planes.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
+import { applyToAll, RemotePlanes, untilCurrent } from '../support/node/remote-planes.ts'
 import { buildGoProgram } from '../support/programs/go-program.ts'
 import { Pebble, writePebbleFiles } from '../support/programs/pebble.ts'
 import { requireProgram } from '../support/programs/program.ts'
@@ -15,7 +15,7 @@ describe('acme with data planes', () => {
   it('orders on the control plane, and a data plane answers the challenge and serves the certificate', async function () {
     const go = requireProgram(this, 'go')
     await using resources = new AsyncDisposableStack()
-    const far = resources.adopt(await FarPlanes.make(this, 1), (made) => made.remove())
+    const far = resources.adopt(await RemotePlanes.make(this, 1), (made) => made.remove())
     const files = await writePebbleFiles(far.planes.dir)
     const program = await buildGoProgram(go, 'pebble', far.planes.dir)
     const proxy = { upstream_certificate_authority: files.certificate }

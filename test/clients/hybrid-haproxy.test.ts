@@ -2,9 +2,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { applyToAll, FarPlanes, nameOf, untilCurrent } from '../support/node/far-planes.ts'
-import type { Answer, NodeProcess } from '../support/node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../support/node/node-process.ts'
 import { linkAddress } from '../support/node/planes.ts'
+import { applyToAll, nameOf, RemotePlanes, untilCurrent } from '../support/node/remote-planes.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
 import { until } from '../support/wait.ts'
@@ -13,14 +13,14 @@ const keys = Array.from({ length: 300 }, (_, i) => `key-${i}`)
 const spareKey = 'spare'
 
 describe('data planes that reach their control planes through HAProxy', () => {
-  let far: FarPlanes
+  let far: RemotePlanes
   let haproxy: ServerProcess
   const controlPlanes: NodeProcess[] = []
   const dataPlanes = new Map<string, NodeProcess>()
 
   before(async function () {
     const program = requireProgram(this, 'haproxy')
-    far = await FarPlanes.make(this, 3)
+    far = await RemotePlanes.make(this, 3)
     for (let i = 0; i < 2; i++) controlPlanes.push(await far.planes.startControlPlane())
     const config = join(far.planes.dir, 'haproxy.cfg')
     haproxy = await ServerProcess.start(program, (port) => {
@@ -49,7 +49,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
     for (const node of controlPlanes) await untilCurrent(node, 5)
   }
 
-  const namedBy = ({ headers }: Answer) => headers.get('x-troop-lagging')?.split(/, */) ?? []
+  const namedBy = ({ headers }: TestResponse) => headers.get('x-troop-lagging')?.split(/, */) ?? []
 
   /**
    * Returns the names of the data planes that accept a key. The others must refuse it, or admit an outage.
@@ -76,7 +76,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
 
   it('refuse each of 300 revoked keys unless the answer names them, while a carrier is killed', async () => {
     const [victim, survivor] = await carrierFirst(far.planes.dataPlanes[0] as NodeProcess)
-    const answers: Answer[] = []
+    const answers: TestResponse[] = []
     const stale: string[] = []
     let isDown = false
     let unanswered = 0
@@ -164,7 +164,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
     const [, other] = await carrierFirst(node)
     const answer = await other.askGateway('DELETE', `/consumers/ada/key-auth/${spareKey}`)
     expect([namedBy(answer), await accepting(spareKey)]).to.deep.equal([[name], [name]])
-    far.wireOf(node).mend()
+    far.wireOf(node).reconnect()
     await untilAllCurrent()
     expect(await accepting(spareKey)).to.deep.equal([])
   })

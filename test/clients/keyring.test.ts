@@ -2,13 +2,13 @@
 import { expect } from 'chai'
 import pg from 'pg'
 import type { JsonObject } from '../../src/base/json.ts'
-import { type Ask, asking, filesOf } from '../support/admin/users.ts'
+import { type Ask, adminClientOf, filesOf } from '../support/admin/users.ts'
 import { testKey } from '../support/node/keyring.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import { PgBouncer } from '../support/programs/pgbouncer.ts'
 import { requireProgram } from '../support/programs/program.ts'
-import { askUntil } from '../support/wait.ts'
+import { retryUntil } from '../support/wait.ts'
 
 const [first, second] = [testKey('first'), testKey('second')]
 
@@ -19,7 +19,8 @@ describe('a keyring behind PgBouncer', () => {
   let other: NodeProcess
   let ask: Ask
 
-  const activate = (node: NodeProcess, key: string) => asking(node, '')('POST /keyring/activate', { key })
+  const activate = (node: NodeProcess, key: string) =>
+    adminClientOf(node, '')('POST /keyring/activate', { key })
   const statusOf = async (headers: Record<string, string>, path = '/shop') =>
     (await other.call(path, { headers })).status
   const logHas = async (text: string) =>
@@ -42,7 +43,7 @@ describe('a keyring behind PgBouncer', () => {
       )
     const keyring_keys = [first.text, second.text]
     one = await start({ trusted_ips: ['127.0.0.1'] })
-    ask = asking(one, '')
+    ask = adminClientOf(one, '')
     const oauth2 = {
       name: 'oauth2',
       config: {
@@ -77,7 +78,7 @@ describe('a keyring behind PgBouncer', () => {
   })
 
   it('seals once, however often other fields are patched', async () => {
-    const older = asking(one, '', 'ask')
+    const older = adminClientOf(one, '', 'ask')
     await write(
       'POST /apis',
       { name: 'old', request_path: '/old', upstream_url: 'http://a:hush@old.test' },
@@ -145,7 +146,7 @@ describe('a keyring behind PgBouncer', () => {
     await holder.query(`begin; select pg_advisory_xact_lock(hashtextextended('troop:public', 0))`)
     const activation = activate(one, first.id)
     const waiting = `select pid from pg_stat_activity where datname = current_database() and wait_event = 'advisory' and query like '%insert into datastore_keyring%'`
-    const [{ pid }] = await askUntil(
+    const [{ pid }] = await retryUntil(
       () => group.database.query(waiting),
       ({ length }) => length > 0,
     )

@@ -7,7 +7,7 @@ import type { JsonObject } from '../../src/base/json.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
 import { NodeProcess, patientCluster, patientPostgres } from '../support/node/node-process.ts'
 import { linkAddress, Planes } from '../support/node/planes.ts'
-import { untilDatastoreAnswers, untilWhole } from '../support/node/recovery.ts'
+import { untilAllNodesCounted, untilDatastoreResponds } from '../support/node/recovery.ts'
 import { checkOutRelease, releases } from '../support/node/released-checkout.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 import { eventually, until } from '../support/wait.ts'
@@ -49,7 +49,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     await primary.stop()
     await standby.start()
     await standby.promote()
-    for (const node of nodes) await untilDatastoreAnswers(node)
+    for (const node of nodes) await untilDatastoreResponds(node)
   }
 
   async function newestName(): Promise<string> {
@@ -94,7 +94,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     await leaveStandbyBehind()
     const c = await start()
     const name = await newestName()
-    await untilWhole([a, b, c])
+    await untilAllNodesCounted([a, b, c])
     expect(await write(a)).to.deep.equal(['3/3', null])
     c.signal('SIGSTOP')
     cleanup.defer(() => c.signal('SIGCONT'))
@@ -122,7 +122,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     for (const node of [a, b, late]) expect(await write(node)).to.deep.equal(['3/3', null])
 
     c.signal('SIGCONT')
-    await untilWhole([a, b, c, late])
+    await untilAllNodesCounted([a, b, c, late])
     expect(await write(a)).to.deep.equal(['4/4', null])
   })
 
@@ -139,7 +139,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     const name = await newestName()
     const names = 'select name from nodes order by name'
     const before = await primary.query(names)
-    await untilWhole([a, b, c])
+    await untilAllNodesCounted([a, b, c])
     c.signal('SIGSTOP')
     cleanup.defer(() => c.signal('SIGCONT'))
     await until(async () => (await statusOn(b, name)) === 'failed')
@@ -148,7 +148,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     for (const node of [a, b]) await untilWritesSay(node, '2/3', name)
 
     c.signal('SIGCONT')
-    await untilWhole([a, b, c])
+    await untilAllNodesCounted([a, b, c])
     for (const node of [a, b, c]) await untilWritesSay(node, '3/3', null)
     expect(await standby.query(names)).to.deep.equal(before)
   })
@@ -160,7 +160,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     await c.ended()
     await leaveStandbyBehind()
     await c.launch()
-    await untilWhole([a, c])
+    await untilAllNodesCounted([a, c])
     await failOver([a])
     await until(async () => (await standby.query(`select from nodes where status = 'alive'`)).length === 2)
     await expectNamed(a, name, 2)
@@ -186,7 +186,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     await forceLeave(late, name)
     for (const node of [a, late]) expect(await write(node)).to.deep.equal(['2/2', null])
 
-    wire.mend()
+    wire.reconnect()
     await untilWritesSay(a, '3/3', null)
     expect(await standby.query(`select name from nodes where role = 'data_plane'`)).to.deep.equal([{ name }])
   })

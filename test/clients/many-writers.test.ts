@@ -7,7 +7,7 @@ import { type TestDatabase, testServer } from '../support/datastore/postgres.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import { Planes } from '../support/node/planes.ts'
-import { untilWhole } from '../support/node/recovery.ts'
+import { untilAllNodesCounted } from '../support/node/recovery.ts'
 import { checkOutRelease, releases as versions } from '../support/node/released-checkout.ts'
 import { Revokers } from '../support/node/revokers.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
@@ -35,19 +35,19 @@ describe('many writers on all nodes', function () {
   async function startThree(database?: TestDatabase, settings: JsonObject = {}): Promise<NodeGroup> {
     const group = keep(await NodeGroup.make(database))
     for (let count = 0; count < 3; count++) await group.start(settings)
-    await untilWhole(group.nodes)
+    await untilAllNodesCounted(group.nodes)
     await Revokers.prepare(group.nodes[0] as NodeProcess)
     return group
   }
 
   /** The node stays away until the others have revoked some keys without it. */
   const interrupt = (revokers: Revokers, node: NodeProcess, signal: 'SIGKILL' | 'SIGSTOP') => async () => {
-    revokers.away.add(node)
+    revokers.unreachable.add(node)
     node.signal(signal)
     const before = revokers.revoked.length
     await until(() => revokers.revoked.length > before + 20)
     await node.revive()
-    revokers.away.delete(node)
+    revokers.unreachable.delete(node)
   }
 
   for (const writers of [10, 100])
@@ -60,7 +60,7 @@ describe('many writers on all nodes', function () {
       const nodes: NodeProcess[] = []
       for (let count = 0; count < 3; count++)
         nodes.push(keep(await NodeProcess.start({} as TestDatabase, { postgres: { url }, cluster: hasty })))
-      await untilWhole(nodes)
+      await untilAllNodesCounted(nodes)
       await Revokers.prepare(nodes[0] as NodeProcess)
       const revokers = new Revokers(nodes)
       const failOver = async () => {

@@ -5,14 +5,14 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { type Issued, Issuing } from '../support/network/issuing.ts'
+import { type Issued, OpensslIssuer } from '../support/network/issuing.ts'
 import { curl } from '../support/programs/curl.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
 import { route } from '../support/proxy/models.ts'
 
 describe('clients of mtls-auth', () => {
-  let issuing: Issuing
+  let issuing: OpensslIssuer
   let root: Issued
   let alice: Issued
   let upstream: Upstream
@@ -21,7 +21,7 @@ describe('clients of mtls-auth', () => {
 
   before(async function () {
     for (const program of ['openssl', 'curl']) requireProgram(this, program)
-    issuing = new Issuing()
+    issuing = new OpensslIssuer()
     root = issuing.authority('root')
     alice = issuing.issue('/CN=alice', { by: issuing.authority('middle', { by: root }) })
     upstream = await new Upstream().start()

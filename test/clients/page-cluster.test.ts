@@ -9,10 +9,10 @@ import {
   inspect,
   link,
   PageCluster,
-  reads,
   readToken,
   signIn,
   tokens,
+  waitForHeadline,
 } from '../support/admin/page.ts'
 import { type TestServer, testServer } from '../support/datastore/postgres.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
@@ -48,13 +48,13 @@ describe('page of a cluster', () => {
   it('shows the commands for a first service, which work in a terminal', async function () {
     requireProgram(this, 'curl')
     const page = await cluster.open('/')
-    await reads(page, 'Add your first service')
+    await waitForHeadline(page, 'Add your first service')
     await field(page, 'Service address').fill(cluster.group.upstream.url)
     const commands = await page.getByRole('region', { name: 'Or use a terminal' }).locator('pre').innerText()
     await promisify(execFile)('sh', ['-ec', commands], {
       env: { PATH: process.env.PATH, TOKEN: tokens.deploy },
     })
-    await reads(page, 'Your first route is ready')
+    await waitForHeadline(page, 'Your first route is ready')
     expect((await cluster.nodes[2].call('/any')).status).to.equal(200)
     await page.getByText('Your first request arrived, and the service responded.').waitFor()
     for (const path of ['/routes/web', '/services/web']) await cluster.ask(`DELETE ${path}`)
@@ -84,7 +84,10 @@ describe('page of a cluster', () => {
     await page.getByText('The cluster has 3 control planes and 400 data planes.').waitFor()
     await inspect(page, 'data-planes')
     failed = 200
-    await reads(page, /203 of 403 nodes in sync. edge-0\/0000, edge-0\/0001 and 198 more have failed/)
+    await waitForHeadline(
+      page,
+      /203 of 403 nodes in sync. edge-0\/0000, edge-0\/0001 and 198 more have failed/,
+    )
     await page.getByText('And 379 more nodes, 176 of them failed or lagging.').waitFor()
     await inspect(page, 'data-planes-failed')
 
@@ -141,25 +144,25 @@ describe('page of a cluster', () => {
 
   it('leads from an empty gateway to its first request', async () => {
     const page = await cluster.open('/')
-    await reads(page, 'Add your first service')
+    await waitForHeadline(page, 'Add your first service')
     await inspect(page, 'start')
     await field(page, 'Service address').fill('http://not a host')
     await button(page, 'Add service').click()
     await page.getByRole('alert').getByText('host: invalid').waitFor()
     await field(page, 'Service address').fill(` ${new URL(cluster.group.upstream.url).host} `)
     await page.keyboard.press('Enter')
-    await reads(page, /^Applied on 3 of 3 nodes in \d/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes in \d/)
     await page.getByText('Waiting for a request.').waitFor()
     await link(page, 'Send it in a new tab').click()
     await page.getByText('Your first request arrived, and the service responded.').waitFor()
     await inspect(page, 'start-done')
     await page.reload()
-    await reads(page, '3 of 3 nodes in sync')
+    await waitForHeadline(page, '3 of 3 nodes in sync')
   })
 
   it('shows each node, and a change as it arrives', async () => {
     const page = await cluster.open('/cluster')
-    await reads(page, '3 of 3 nodes in sync')
+    await waitForHeadline(page, '3 of 3 nodes in sync')
     await cluster.ask('POST /consumers', { username: 'newcomer' }, cluster.nodes[1])
     await page.getByRole('columnheader', { name: /newcomer new consumer .*deploy/ }).waitFor()
     for (const node of cluster.nodes) {
@@ -188,7 +191,7 @@ describe('page of a cluster', () => {
   it('turns a killed node red, names it after a write, and removes it on request', async () => {
     const killed = cluster.nodes[2]
     const page = await cluster.open('/cluster')
-    await reads(page, '3 of 3 nodes in sync')
+    await waitForHeadline(page, '3 of 3 nodes in sync')
     const failure = new RegExp(`2 of 3 nodes in sync.*${portOf(killed)} has failed`)
     // While a poll is held, only the event stream can tell it.
     let poll = Promise.withResolvers<Route>()
@@ -196,7 +199,7 @@ describe('page of a cluster', () => {
     const latePoll = await poll.promise
     const response = await latePoll.fetch()
     killed.signal('SIGKILL')
-    await reads(page, failure)
+    await waitForHeadline(page, failure)
     // The response from before the kill must not revive the node.
     poll = Promise.withResolvers()
     await latePoll.fulfill({ response })
@@ -209,7 +212,10 @@ describe('page of a cluster', () => {
     const other = await cluster.open('/consumers/new')
     await field(other, 'Username').fill('late')
     await button(other, 'Save to 3 nodes').click()
-    await reads(other, new RegExp(`Applied on 2 of 3 nodes in .*${portOf(killed)} is missing this change`))
+    await waitForHeadline(
+      other,
+      new RegExp(`Applied on 2 of 3 nodes in .*${portOf(killed)} is missing this change`),
+    )
     await inspect(other, 'saved-lagging')
     await cluster.ask('POST /consumers', { username: 'later' })
     await lineOf(page, killed).getByText('Missing these 2 changes').waitFor()
@@ -222,16 +228,16 @@ describe('page of a cluster', () => {
     await page.getByText('It will rejoin if it comes back').waitFor()
     await inspect(page, 'cluster-removing')
     await button(page, /^Remove$/).click()
-    await reads(page, '2 of 2 nodes in sync')
+    await waitForHeadline(page, '2 of 2 nodes in sync')
   })
 
   it('counts what a failed node lacks, and claims no time for it after its restart', async () => {
     const page = await cluster.open('/cluster')
-    await reads(page, '3 of 3 nodes in sync')
+    await waitForHeadline(page, '3 of 3 nodes in sync')
     await page.route('**/cluster', (route) => route.abort())
     await cluster.ask('POST /consumers', { username: 'had' }, cluster.nodes[1])
     cluster.nodes[2].signal('SIGKILL')
-    await reads(page, 'has failed')
+    await waitForHeadline(page, 'has failed')
     const { headers } = await cluster.ask('POST /consumers', { username: 'missed' })
     await page.unrouteAll()
     await page.getByText('It will fetch 1 missed change automatically').waitFor()
@@ -247,11 +253,11 @@ describe('page of a cluster', () => {
 
   it('turns a hung node red, and back when it continues', async () => {
     const page = await cluster.open('/cluster')
-    await reads(page, '3 of 3 nodes in sync')
+    await waitForHeadline(page, '3 of 3 nodes in sync')
     cluster.nodes[1].signal('SIGSTOP')
-    await reads(page, `${portOf(cluster.nodes[1])} has failed`)
+    await waitForHeadline(page, `${portOf(cluster.nodes[1])} has failed`)
     cluster.nodes[1].signal('SIGCONT')
-    await reads(page, '3 of 3 nodes in sync')
+    await waitForHeadline(page, '3 of 3 nodes in sync')
   })
 
   for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
@@ -269,7 +275,7 @@ describe('page of a cluster', () => {
       await inspect(page, 'cut-off')
       await link(page, new RegExp(`Open this page on .*${portOf(other)}`)).click()
       await signIn(page, tokens.editor)
-      await reads(page, 'web')
+      await waitForHeadline(page, 'web')
       expect(page.url()).to.equal(`${other.gatewayAdmin}/#/routes/web`)
     })
   }
@@ -284,14 +290,14 @@ describe('page of a cluster', () => {
       await page.getByText('Postgres cannot be reached; nothing was changed').waitFor()
       await inspect(page, 'datastore-away')
       const fresh = await cluster.open('/')
-      await reads(fresh, '3 of 3 nodes in sync')
+      await waitForHeadline(fresh, '3 of 3 nodes in sync')
       await inspect(fresh, 'cluster-datastore-away')
       await link(fresh, 'Routes').click()
-      await reads(fresh, '1 route')
+      await waitForHeadline(fresh, '1 route')
       const notice = fresh.getByText(/is showing this node's local copy, as of change \d+/)
       await notice.waitFor()
       await fresh.goBack()
-      await reads(fresh, '3 of 3 nodes in sync')
+      await waitForHeadline(fresh, '3 of 3 nodes in sync')
       await fresh.locator('#find').fill('web')
       await fresh.getByLabel('Results').getByRole('link').first().waitFor()
       await server.start()
@@ -301,32 +307,32 @@ describe('page of a cluster', () => {
     }
     await page.getByText('Postgres is unreachable.').waitFor({ state: 'detached' })
     await button(page, 'Save to 3 nodes').click()
-    await reads(page, /^Applied on \d of 3 nodes/)
+    await waitForHeadline(page, /^Applied on \d of 3 nodes/)
   })
 
   it('asks for a token, keeps it for the tab alone, and asks again when it has expired', async () => {
     const [node] = cluster.nodes
     const page = await cluster.visit(`${node.gatewayAdmin}/#/routes/web`)
-    await reads(page, 'Enter your admin token')
+    await waitForHeadline(page, 'Enter your admin token')
     await signIn(page, 'wröng')
     await page.getByText('This node does not recognize that token').waitFor()
     await inspect(page, 'sign-in')
     await signIn(page, ` ${tokens.editor} `)
-    await reads(page, 'web')
+    await waitForHeadline(page, 'web')
     await page.reload()
     await field(page, 'Hosts').fill('typed.test')
     const tab = await page.context().newPage()
     await tab.goto(page.url())
-    await reads(tab, 'Enter your admin token')
+    await waitForHeadline(tab, 'Enter your admin token')
 
     await node.configure({ admin_api_tokens: [`deploy:${tokens.deploy}`] })
     node.signal('SIGHUP')
-    await reads(page, 'Your token is no longer valid')
+    await waitForHeadline(page, 'Your token is no longer valid')
     await signIn(page, tokens.deploy)
-    await reads(page, 'web')
+    await waitForHeadline(page, 'web')
     expect(await field(page, 'Hosts').inputValue()).to.equal('typed.test')
     await button(page, 'Sign out').click()
-    await reads(page, 'Enter your admin token')
+    await waitForHeadline(page, 'Enter your admin token')
     const before = node.output.length
     await node.configure({})
     node.signal('SIGHUP')
@@ -348,15 +354,15 @@ describe('page of a cluster', () => {
       const page = await cluster.open('/routes/web', tokens.editor, `${nginx.url}/tools/troop`)
       await field(page, 'Tags').fill('proxied')
       await button(page, 'Save to 3 nodes').click()
-      await reads(page, /^Applied on 3 of 3 nodes/)
+      await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
       await link(page, 'History').click()
       await cluster.ask('POST /consumers', { username: 'streamed' })
-      await reads(page, 'deploy created streamed')
+      await waitForHeadline(page, 'deploy created streamed')
 
       const asked: string[] = []
       page.on('request', (request) => asked.push(new URL(request.url()).pathname))
       await page.goto(`${nginx.url}/tools/troop#/routes/..\\..\\elsewhere`)
-      await reads(page, 'The route does not exist')
+      await waitForHeadline(page, 'The route does not exist')
       expect(asked).to.not.include('/tools/elsewhere')
 
       const refused = await cluster.open('/routes/web', tokens.editor, `${nginx.url}/other/`)
@@ -370,7 +376,7 @@ describe('page of a cluster', () => {
 
   it('says since when nodes could not confirm that they have every change', async () => {
     const page = await cluster.open('/cluster')
-    await reads(page, /^3 of 3 nodes in sync/)
+    await waitForHeadline(page, /^3 of 3 nodes in sync/)
     await server.stop()
     try {
       await page
@@ -390,14 +396,14 @@ describe('page of a cluster', () => {
   it('names a node that runs from its copy', async () => {
     const [, , node] = cluster.nodes
     const page = await cluster.open('/cluster')
-    await reads(page, /^3 of 3 nodes in sync/)
+    await waitForHeadline(page, /^3 of 3 nodes in sync/)
     await until(async () => (await cluster.ask('GET /health', undefined, node)).body.copy === 'complete')
     await server.stop()
     try {
       node.signal('SIGTERM')
       await node.ended()
       await node.launch()
-      await reads(page, new RegExp(`${portOf(node)} is running from its local copy`))
+      await waitForHeadline(page, new RegExp(`${portOf(node)} is running from its local copy`))
       await page.getByText(/started from its local copy at/).waitFor()
     } finally {
       await server.start()

@@ -15,11 +15,11 @@ import {
   inspect,
   link,
   PageCluster,
-  reads,
   readToken,
   row,
   signIn,
   tokens,
+  waitForHeadline,
 } from '../support/admin/page.ts'
 import { certificate, certificateKey, rootCertificate } from '../support/network/certificate.ts'
 import { requireProgram } from '../support/programs/program.ts'
@@ -51,7 +51,7 @@ describe('forms of the page', () => {
   const stored = async (path: string) => (await cluster.ask(`GET ${path}`)).body
   const save = async (page: Page) => {
     await button(page, 'Save to 3 nodes').click()
-    await reads(page, /^Applied on 3 of 3 nodes in \d/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes in \d/)
   }
 
   it('show help, errors and differences at the fields, and after saving the time of each node', async () => {
@@ -77,7 +77,7 @@ describe('forms of the page', () => {
     expect((await stored('/routes/orders/plugins')).data[0].config.minute).to.equal(600)
     await button(page, 'Change to /v2/orders').click()
     await page.keyboard.press('Control+s')
-    await reads(page, /^Applied on 3 of 3 nodes in \d/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes in \d/)
     expect(
       await page
         .getByRole('table', { name: 'Time to apply the change on each node' })
@@ -107,7 +107,7 @@ describe('forms of the page', () => {
     expect(await history.locator('ins').allInnerTexts()).to.have.members(['3', '2', '1', 'is', '/is'])
     await inspect(page, 'route-history')
     await history.getByRole('link').last().click()
-    await reads(page, /^deploy created past and 1 other entity/)
+    await waitForHeadline(page, /^deploy created past and 1 other entity/)
     await page.getByText('“the first release”').waitFor()
     await row(page, 'the first release').waitFor()
   })
@@ -128,7 +128,7 @@ describe('forms of the page', () => {
     expect((await stored('/routes/shared')).hosts).to.equal(null)
     await inspect(one, 'route-conflict')
     await button(one, 'Save my change').click()
-    await reads(one, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(one, /^Applied on 3 of 3 nodes/)
     expect(await stored('/routes/shared')).to.deep.include({
       hosts: ['one.test', 'two.test'],
       tags: ['other'],
@@ -255,7 +255,7 @@ describe('forms of the page', () => {
     await page.getByText('No entity with this name exists').waitFor()
     await field(page, 'Service').fill('stock')
     await page.keyboard.press('Enter')
-    await reads(page, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
     await row(page, 'Service').getByText('stock').waitFor()
     expect((await cluster.nodes[1].call('/stock')).status).to.equal(200)
   })
@@ -310,7 +310,7 @@ describe('forms of the page', () => {
     await expectHidden()
     await inspect(page, 'consumer-with-badge')
     await listed.click()
-    await reads(page, id.slice(0, 8))
+    await waitForHeadline(page, id.slice(0, 8))
     await page.reload()
     await button(page, 'Show Code').waitFor()
     await expectHidden()
@@ -413,7 +413,7 @@ describe('forms of the page', () => {
     await page.getByText('the change may or may not have been saved').waitFor()
     await button(page, 'Save to 3 nodes').click()
     await button(page, 'Save my change').click()
-    await reads(page, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
     expect((await cluster.nodes[1].call('/unanswered')).status).to.equal(401)
   })
 
@@ -498,7 +498,7 @@ describe('forms of the page', () => {
     await page.getByText('Invalid key').waitFor({ state: 'detached' })
     await save(page)
     await link(page, 'View details').click()
-    await reads(page, 'shop.test')
+    await waitForHeadline(page, 'shop.test')
     await inspect(page, 'certificate')
     expect(await page.locator('textarea.mono').count()).to.equal(1)
     await button(page, 'Show Key').click()
@@ -558,12 +558,12 @@ describe('forms of the page', () => {
 
   it('exist for each plugin, and change nothing by being opened', async () => {
     const page = await cluster.open('/plugins/new')
-    await reads(page, 'Choose a plugin')
+    await waitForHeadline(page, 'Choose a plugin')
     await page.getByRole('region', { name: 'Authenticate callers' }).getByText('Asks for the badge').waitFor()
     await inspect(page, 'plugin-choice')
     for (const { name } of gatewayPlugins) {
       await link(page, name).click()
-      await reads(page, `New ${name}`)
+      await waitForHeadline(page, `New ${name}`)
       await button(page, /more field/).click()
       await page
         .getByText(new RegExp(`^${name} will be configured for all requests \\(\\d+ routes\\).$`))
@@ -604,7 +604,7 @@ describe('forms of the page', () => {
     const page = await cluster.open('/services/orders')
     await field(page, 'Path').fill('/typed')
     await link(page, 'History').click()
-    await reads(page, / ago|just now/)
+    await waitForHeadline(page, / ago|just now/)
     await page.goBack()
     await page.getByText('1 change.').waitFor()
     await button(page, 'Discard').click()
@@ -650,10 +650,10 @@ describe('forms of the page', () => {
     await button(page, 'Delete this route').click()
     await page.getByText('Delete doomed?').waitFor()
     await button(page, /^Delete$/).click()
-    await reads(page, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
     expect((await cluster.nodes[1].call('/doomed')).status).to.equal(404)
     await page.reload()
-    await reads(page, 'The route does not exist')
+    await waitForHeadline(page, 'The route does not exist')
   })
 
   describe('for all entities @slow', () => {
@@ -678,7 +678,7 @@ describe('forms of the page', () => {
       for (const [entity, { view, adds, typed, expected }] of Object.entries(entitySamples)) {
         await goTo(page, view)
         await link(page, adds).first().click()
-        await reads(page, /^New /)
+        await waitForHeadline(page, /^New /)
         if (entity === 'vaults') await field(page, 'Type').selectOption('env')
         for (const [label, text] of Object.entries(typed))
           await field(page, label).fill(typeof text === 'string' ? text : String(ids.get(text.idOf)))
@@ -782,9 +782,9 @@ describe('forms of the page', () => {
 
     it('show the plan of a dropped one, and apply it', async () => {
       const page = await cluster.open('/cluster')
-      await reads(page, '3 of 3 nodes in sync')
+      await waitForHeadline(page, '3 of 3 nodes in sync')
       await drop(page, Buffer.from(fileOf('{name: filed, paths: [filed]}')))
-      await reads(page, 'kong.yml: 1 error')
+      await waitForHeadline(page, 'kong.yml: 1 error')
       await row(page, 'kong.yml, line 5').getByText('should start with').waitFor()
       await inspect(page, 'file-errors')
       await drop(page, Buffer.from([0xff, 0, 0xc3]))
@@ -793,13 +793,13 @@ describe('forms of the page', () => {
       // As Windows saves it.
       const routes = '{name: filed, paths: [/filed]}, {name: spare, paths: [/spare]}'
       await drop(page, Buffer.from(`\ufeff${fileOf(routes)}`, 'utf16le'))
-      await reads(page, 'kong.yml would create 3 entities')
+      await waitForHeadline(page, 'kong.yml would create 3 entities')
       await field(page, 'Tags').fill('team')
       await page.keyboard.press('Tab')
       await row(page, 'route filed').getByText('team').waitFor()
       expect((await cluster.nodes[1].call('/filed')).status).to.equal(404)
       await button(page, 'Apply to 3 nodes').click()
-      await reads(page, /^Applied on 3 of 3 nodes/)
+      await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
       expect((await cluster.nodes[1].call('/filed')).status).to.equal(200)
     })
 
@@ -811,7 +811,7 @@ describe('forms of the page', () => {
       await field(page, 'Choose files').setInputFiles({ name: 'kong.yml', mimeType: 'text/yaml', buffer })
       await field(page, 'DECK_PATH').fill('/moved')
       await page.keyboard.press('Tab')
-      await reads(page, 'kong.yml would change 1 and delete 1')
+      await waitForHeadline(page, 'kong.yml would change 1 and delete 1')
       await inspect(page, 'file-plan')
       const apply = async () => {
         await button(page, 'Apply to 3 nodes').click()
@@ -822,7 +822,7 @@ describe('forms of the page', () => {
       await page.getByText(/Not applied: the plan is out of date: deploy changed route spare/).waitFor()
       await button(page, 'Plan again').click()
       await apply()
-      await reads(page, /^Applied on 3 of 3 nodes/)
+      await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
       expect(
         (await stored('/services/filed/routes')).data.map(({ paths }: { paths: string[] }) => paths),
       ).to.deep.equal([['/moved']])
@@ -840,12 +840,12 @@ describe('forms of the page', () => {
       const change = await write('PATCH /routes/undone', { paths: ['/wrong'] })
       const page = await cluster.open(`/history?change=${change}`)
       await link(page, 'Undo this change').click()
-      await reads(page, `Undoing change ${change} would change 1`)
+      await waitForHeadline(page, `Undoing change ${change} would change 1`)
       expect(await row(page, 'route undone').locator('ins').innerText()).to.equal('/undone')
       expect(await statuses()).to.deep.equal([404, 404, 404])
       await inspect(page, 'undo-plan')
       await button(page, 'Undo on 3 nodes').click()
-      await reads(page, /^Applied on 3 of 3 nodes/)
+      await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
       expect(await statuses()).to.deep.equal([200, 200, 200])
     })
 
@@ -860,17 +860,17 @@ describe('forms of the page', () => {
       expect(await statuses()).to.deep.equal([401, 401, 401])
       await inspect(page, 'undo-guard')
       await button(page, 'Undo and allow them').click()
-      await reads(page, /^Applied on 3 of 3 nodes/)
+      await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
       expect(await statuses()).to.deep.equal([200, 200, 200])
     })
 
     it('change nothing if the row was changed after the plan, and name the author', async () => {
       const change = await write('PATCH /routes/undone', { tags: ['first'] })
       const page = await cluster.open(`/undo?change=${change}`)
-      await reads(page, /would change 1/)
+      await waitForHeadline(page, /would change 1/)
       await write('PATCH /routes/undone', { tags: ['second'] })
       await button(page, 'Undo on 3 nodes').click()
-      await reads(page, `Change ${change} cannot be undone`)
+      await waitForHeadline(page, `Change ${change} cannot be undone`)
       expect(await page.getByRole('alert').innerText())
         .to.include('deploy')
         .and.include('route undone')

@@ -8,11 +8,11 @@ import {
   inspect,
   link,
   PageCluster,
-  reads,
   readToken,
   row,
   signIn,
   tokens,
+  waitForHeadline,
 } from '../support/admin/page.ts'
 import { certificate, certificateKey } from '../support/network/certificate.ts'
 import { freeAddress } from '../support/network/free-port.ts'
@@ -56,7 +56,7 @@ describe('page while requests fail', () => {
   it('leads from the first view to the route, its reason and the address', async () => {
     const cause = `${closed} refused the connection: 502`
     const page = await cluster.open('/')
-    await reads(page, '3 of 3 nodes in sync. 1 route is returning errors. 1 target is failing.')
+    await waitForHeadline(page, '3 of 3 nodes in sync. 1 route is returning errors. 1 target is failing.')
     await page.locator('figcaption.fail', { hasText: 'Errors' }).waitFor()
     expect(await page.locator('main h2').allInnerTexts()).to.deep.equal([
       'Nodes',
@@ -65,12 +65,12 @@ describe('page while requests fail', () => {
     ])
     await inspect(page, 'cluster-troubles')
     await link(page, new RegExp(`invoices.*${cause}`)).click()
-    await reads(page, /^invoices is returning errors for 100% of requests$/)
+    await waitForHeadline(page, /^invoices is returning errors for 100% of requests$/)
     expect(await page.locator('main section').first().getAttribute('aria-label')).to.include('failed')
     await row(page, cause).getByRole('cell', { name: 'Show 6' }).waitFor()
     await inspect(page, 'route-failing')
     await row(page, cause).getByRole('link').click()
-    await reads(page, cause)
+    await waitForHeadline(page, cause)
     expect(await page.locator('.flow .stop').innerText()).to.include(cause)
     await inspect(page, 'explain-failed')
   })
@@ -103,7 +103,7 @@ describe('page while requests fail', () => {
       ['acl', 403],
     ]) {
       await row(page, `with ${status}`).getByRole('link').click()
-      await reads(page, `${plugin} refused it with ${status}`)
+      await waitForHeadline(page, `${plugin} refused it with ${status}`)
       await page.locator('.flow .stop b', { hasText: String(plugin) }).waitFor()
     }
     await link(page, 'Add acme to partners').waitFor()
@@ -113,7 +113,7 @@ describe('page while requests fail', () => {
   it('tells a reader of recent failures, of doubt, and of each URL without a route', async () => {
     for (const path of ['/nope', '/nope', '/other', '/invoices/7']) await cluster.nodes[0].call(path)
     const page = await cluster.open('/explain?url=http://a.test/invoices', readToken)
-    await reads(page, /^invoices should receive it. 100% of recent requests failed/)
+    await waitForHeadline(page, /^invoices should receive it. 100% of recent requests failed/)
     await page.locator('.flow .stop', { hasText: `${closed} refused the connection: 502` }).waitFor()
     await row(page, '/nope').getByRole('cell', { name: 'Show 2' }).waitFor()
     await row(page, '/other').getByRole('cell', { name: 'Show 1' }).waitFor()
@@ -121,7 +121,7 @@ describe('page while requests fail', () => {
       .getByText(/and \d other URLs/)
       .waitFor()
     await page.goto(page.url().replace('invoices', 'orders'))
-    await reads(page, 'shop probably receives the request')
+    await waitForHeadline(page, 'shop probably receives the request')
   })
 
   it('opens a row to its requests after a flood of 4xx, and finds one by its id on another node', async () => {
@@ -144,7 +144,7 @@ describe('page while requests fail', () => {
     await page.getByText('its node has discarded the record').waitFor()
     await page.locator('#find').fill(id.toUpperCase())
     await page.keyboard.press('Enter')
-    await reads(page, `${closed} refused the connection: 502`)
+    await waitForHeadline(page, `${closed} refused the connection: 502`)
     await page.getByText(/^Nothing is listening on that port.* The request arrived at/).waitFor()
     expect(await page.locator('.record').innerText()).to.match(
       new RegExp(`${id}.*Client\\s127.0.0.1.*Route\\sinvoices.*Target\\s${closed}\\sAttempts\\s6`, 's'),
@@ -222,7 +222,7 @@ describe('page while requests fail', () => {
     const page = await cluster.open('/services/stock')
     await page.getByText(/It is receiving [\d.]+ requests per second/).waitFor()
     await link(page, 'pool').click()
-    await reads(page, `${closed} is failing`)
+    await waitForHeadline(page, `${closed} is failing`)
     await row(page, closed)
       .getByRole('cell', { name: /^100%$/ })
       .waitFor()
@@ -235,9 +235,9 @@ describe('page while requests fail', () => {
     await button(page, 'Save to 3 nodes').waitFor()
     await inspect(page, 'upstream-checks')
     await button(page, 'Save to 3 nodes').click()
-    await reads(page, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
     await page.goBack()
-    await reads(page, `${closed} is unhealthy`)
+    await waitForHeadline(page, `${closed} is unhealthy`)
   })
 
   it('names the plugins for all requests once, outside the rows of routes', async () => {
@@ -251,7 +251,7 @@ describe('page while requests fail', () => {
   it('shows a new route in the history without its defaults, and the migrations as one change', async () => {
     await cluster.ask('POST /services/shop/routes', { name: 'beta', headers: { b: ['on'] } })
     const page = await cluster.open('/history')
-    await reads(page, 'deploy created beta')
+    await waitForHeadline(page, 'deploy created beta')
     await page.locator('.diff').getByText('b: on').waitFor()
     expect(await page.locator('.diff th').allInnerTexts()).to.have.members(['Name', 'Headers', 'Service'])
     expect(await row(page, 'was migrated or restored').count()).to.equal(1)
@@ -280,14 +280,14 @@ describe('page while requests fail', () => {
     await cluster.ask('POST /certificates', { cert: expiring.certificate, key: expiring.key })
     await cluster.group.database.query("update gateway_plugins set name = 'porter' where name = 'acl'")
     const page = await cluster.open('/')
-    await reads(page, '1 entity cannot run')
+    await waitForHeadline(page, '1 entity cannot run')
     await link(page, /^certificate .*! /).waitFor()
     await inspect(page, 'cluster-problems')
     await link(page, /^plugin porter/).click()
     await page.getByRole('alert').getByText('The plugin porter cannot run').waitFor()
     await button(page, 'Delete this plugin').waitFor()
     await link(page, 'orders').click()
-    await reads(page, 'orders')
+    await waitForHeadline(page, 'orders')
     await page.getByRole('alert').getByText('The plugin porter cannot run').waitFor()
     await inspect(page, 'route-closed')
   })
@@ -295,7 +295,7 @@ describe('page while requests fail', () => {
   it('fits the nodes, the navigation and the search hint on a laptop screen, despite many problems', async () => {
     const page = await cluster.open('/')
     await page.setViewportSize({ width: 1366, height: 768 })
-    await reads(page, /cannot run.*returning errors.*unhealthy/)
+    await waitForHeadline(page, /cannot run.*returning errors.*unhealthy/)
     expect(await page.locator('.troubles li').count()).to.be.at.least(4)
     const visible = [
       ...(await page.locator('.nodes tbody tr').all()),
@@ -358,9 +358,9 @@ describe('page while requests fail', () => {
   it('no longer counts a route with errors once it is deleted', async () => {
     await cluster.nodes[0].call('/invoices')
     const [first, list] = [await cluster.open('/'), await cluster.open('/routes')]
-    for (const page of [first, list]) await reads(page, '1 route is returning errors')
+    for (const page of [first, list]) await waitForHeadline(page, '1 route is returning errors')
     await cluster.ask('DELETE /routes/invoices')
-    await reads(list, /^\d+ routes$/)
-    await reads(first, /^(?!.*returning errors).*1 entity cannot run/)
+    await waitForHeadline(list, /^\d+ routes$/)
+    await waitForHeadline(first, /^(?!.*returning errors).*1 entity cannot run/)
   })
 })

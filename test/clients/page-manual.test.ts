@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'chai'
 import type { Page } from 'playwright-core'
-import { button, inspect, link, PageCluster, reads } from '../support/admin/page.ts'
+import { button, inspect, link, PageCluster, waitForHeadline } from '../support/admin/page.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 
@@ -83,7 +83,7 @@ describe('manual in a browser', () => {
     await page.getByRole('searchbox').fill('cors')
     await page.getByText('The search could not be loaded').waitFor()
     await page.keyboard.press('Enter')
-    await reads(page, 'cors')
+    await waitForHeadline(page, 'cors')
   })
 
   it('works from disk, and leads the keyboard to a heading of the same page', async () => {
@@ -155,7 +155,7 @@ describe('manual in a browser', () => {
     await button(page, 'Menu').click()
     await sidebar.getByText('Plugins A–Z').click()
     await link(sidebar, 'acl').click()
-    await reads(page, 'acl')
+    await waitForHeadline(page, 'acl')
   })
 
   it('shows all columns of a table on a phone', async () => {

@@ -3,7 +3,12 @@ import { readFileSync } from 'node:fs'
 import { expect } from 'chai'
 import type { Page } from 'playwright-core'
 import { field, PageCluster } from '../support/admin/page.ts'
-import { faultyFile, filledFile, markedRelease, markedVariables } from '../support/model/marked-deployment.ts'
+import {
+  filledFile,
+  invalidFile,
+  markedRelease,
+  markedVariables,
+} from '../support/model/marked-deployment.ts'
 import { marker, showsSecret } from '../support/model/marked-secrets.ts'
 import { requireProgram } from '../support/programs/program.ts'
 
@@ -55,7 +60,7 @@ describe('the secrets of the configuration in the views of the page', () => {
     const cases = [
       [markedRelease(3, url), ['DECK_TOKEN'], 'Authorization:******'],
       [filledFile, ['DECK_NAME', 'DECK_URL', 'DECK_TOKEN'], 'service by-******'],
-      [faultyFile, ['DECK_TOKEN'], 'expected an integer'],
+      [invalidFile, ['DECK_TOKEN'], 'expected an integer'],
     ] as const
     for (const [text, names, expected] of cases) {
       const page = await cluster.open('/file')

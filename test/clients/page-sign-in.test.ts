@@ -8,11 +8,11 @@ import {
   inspect,
   link,
   PageCluster,
-  reads,
   row,
   signIn,
   tokenSetting,
   tokens,
+  waitForHeadline,
 } from '../support/admin/page.ts'
 import { ScriptedIssuer } from '../support/plugins/scripted-issuer.ts'
 import { requireProgram } from '../support/programs/program.ts'
@@ -70,7 +70,7 @@ describe('page with a sign-in', () => {
 
   it('returns to the view, clears the address, and signs out on the node', async () => {
     const page = await cluster.visit(`${admin}/#/routes?q=orders`)
-    await reads(page, 'Sign in to Troop')
+    await waitForHeadline(page, 'Sign in to Troop')
     await inspect(page, 'sign-in-issuer')
     await signInAs(page, ann)
     await page.getByText('Signed in as ann@example.com admin').waitFor()
@@ -79,7 +79,7 @@ describe('page with a sign-in', () => {
     expect(await page.context().cookies()).to.deep.equal([])
     expect(await signIns()).to.have.length(1)
     await button(page, 'Sign out').click()
-    await reads(page, 'Sign in to Troop')
+    await waitForHeadline(page, 'Sign in to Troop')
     expect(await signIns()).to.deep.equal([])
   })
 
@@ -89,9 +89,9 @@ describe('page with a sign-in', () => {
     await signInAs(page, { ...ann, groups: ['default:super-admin'] })
     expect(await page.locator('th.now').innerText()).to.contain('latest')
     await link(page, 'History').click()
-    await reads(page, 'deploy created latest')
+    await waitForHeadline(page, 'deploy created latest')
     await page.locator('#find').fill('by:sign-on')
-    await reads(page, 'ann@example.com signed in')
+    await waitForHeadline(page, 'ann@example.com signed in')
   })
 
   it('says why a sign-in has failed, and still takes a token', async () => {
@@ -109,7 +109,7 @@ describe('page with a sign-in', () => {
     await inspect(page, 'sign-in-refused')
     expect(await signIns()).to.deep.equal([])
     await signIn(page, tokens.editor)
-    await reads(page, '1 service')
+    await waitForHeadline(page, '1 service')
   })
 
   it('brings all typed forms back, and asks for their secrets again', async () => {
@@ -123,7 +123,7 @@ describe('page with a sign-in', () => {
     await button(page, 'Add plugin').click()
     await field(page, 'Per minute').fill('7')
     await revoke()
-    await reads(page, 'Your session has ended')
+    await waitForHeadline(page, 'Your session has ended')
     await inspect(page, 'sign-in-ended')
     const dialogs: string[] = []
     page.on('dialog', (dialog) => void dialogs.push(dialog.type()))
@@ -138,7 +138,7 @@ describe('page with a sign-in', () => {
     expect(await storageOf(page)).not.to.contain('typed.test')
     expect(dialogs).to.deep.equal([])
     await button(page, 'Save to 3 nodes').click()
-    await reads(page, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
     expect((await cluster.ask('GET /routes/orders')).body.hosts).to.deep.equal(['typed.test'])
 
     await page.goto(`${admin}/#/consumers/acme/key-auth/new`)
@@ -147,7 +147,7 @@ describe('page with a sign-in', () => {
     await button(page, 'Save to 3 nodes').click({ force: true })
     await field(page, 'Key').fill('a-key-that-is-typed-again')
     await button(page, 'Save to 3 nodes').click()
-    await reads(page, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
     const { data } = (await cluster.ask('GET /consumers/acme/key-auth')).body
     expect(data).to.have.length(1)
     expect(data[0]).to.deep.include({ key: 'a-key-that-is-typed-again', tags: ['mobile'] })
@@ -163,9 +163,9 @@ describe('page with a sign-in', () => {
     await button(page, 'Save to 3 nodes').click()
     await page.getByRole('region', { name: 'Their change' }).getByText('theirs.test').waitFor()
     await button(page, 'Save my change').click()
-    await reads(page, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
     await link(page, 'History').click()
-    await reads(page, 'ann@example.com changed shop')
+    await waitForHeadline(page, 'ann@example.com changed shop')
   })
 
   it('lists sign-ins for super-admin, who can end them', async () => {
@@ -181,8 +181,8 @@ describe('page with a sign-in', () => {
     await button(other, 'Sign out ann@example.com').click()
     await inspect(other, 'user-signed-in')
     await other.getByRole('main').getByRole('button', { name: 'Sign out' }).click()
-    await reads(other, /^Applied on 3 of 3 nodes/)
-    await reads(page, 'Your session has ended')
+    await waitForHeadline(other, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(page, 'Your session has ended')
     await signInAs(page, { ...ann, groups: ['default:super-admin'] })
     expect(await field(page, 'Name').inputValue()).to.equal('half-typed')
     await other.goto(`${admin}/#/history`)

@@ -8,11 +8,11 @@ import {
   inspect,
   link,
   PageCluster,
-  reads,
   readToken,
   row,
   signIn,
   tokens,
+  waitForHeadline,
 } from '../support/admin/page.ts'
 import { freePort } from '../support/network/free-port.ts'
 import { requireProgram } from '../support/programs/program.ts'
@@ -30,7 +30,7 @@ describe('page with users', () => {
   const goTo = (page: Page, view: string) => page.goto(`${cluster.nodes[0].gatewayAdmin}/#${view}`)
   const save = async (page: Page) => {
     await button(page, 'Save to 3 nodes').click()
-    await reads(page, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
   }
 
   before(async function () {
@@ -54,7 +54,7 @@ describe('page with users', () => {
     const page = await cluster.open('/cluster')
     await page.getByText('Signed in as token editor super-admin').waitFor()
     await link(page, 'Users').click()
-    await reads(page, 'No users yet')
+    await waitForHeadline(page, 'No users yet')
     await link(page, 'Add a user').click()
     await field(page, 'Name').fill('no blanks')
     await button(page, 'Save to 3 nodes').click()
@@ -78,7 +78,7 @@ describe('page with users', () => {
       .getByText(/^in (29|30).d$/)
       .waitFor()
     await link(page, "o'neil+ci").click()
-    await reads(page, "o'neil+ci has the read-only role")
+    await waitForHeadline(page, "o'neil+ci has the read-only role")
     expect(await page.content()).not.to.contain(token)
     await field(page, 'read-only').uncheck()
     await field(page, 'admin').check()
@@ -93,15 +93,15 @@ describe('page with users', () => {
 
     await addUser(`${'a-long-name-'.repeat(12)}7`, ['consumer-admin', 'read-only'])
     await link(page, 'All users').click()
-    await reads(page, '2 users, 1 disabled')
+    await waitForHeadline(page, '2 users, 1 disabled')
     await row(page, "o'neil+ci").getByText('! disabled').waitFor()
     await inspect(page, 'users')
     await link(page, "o'neil+ci").click()
     await button(page, "Remove o'neil+ci").click()
     await button(page, /^Remove$/).click()
-    await reads(page, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
     await link(page, 'All users').click()
-    await reads(page, /^1 user$/)
+    await waitForHeadline(page, /^1 user$/)
   })
 
   it('names a taken name at its field', async () => {
@@ -221,7 +221,10 @@ describe('page with users', () => {
       }
       expect(await link(page, 'Users').count()).to.equal(role === 'super-admin' ? 1 : 0)
       await goTo(page, '/users/new')
-      await reads(page, role === 'super-admin' ? 'New user' : 'This page requires the super-admin role')
+      await waitForHeadline(
+        page,
+        role === 'super-admin' ? 'New user' : 'This page requires the super-admin role',
+      )
       expect(refused).to.deep.equal([])
     })
 
@@ -244,7 +247,7 @@ describe('page with users', () => {
     await field(page, 'Consumer').fill('initech')
     await save(page)
     await goTo(page, '/history?q=by:portal')
-    await reads(page, /^portal created membership/)
+    await waitForHeadline(page, /^portal created membership/)
     await page.getByText(', by user:portal').waitFor()
   })
 
@@ -253,10 +256,10 @@ describe('page with users', () => {
     await addUser('intern', ['read-only'])
     const { headers } = await cluster.ask('PATCH /rbac/users/intern', { roles: ['admin'], ttl: 86_400 * 9 })
     const [page, other] = [await cluster.open('/history'), await cluster.open('/history', token)]
-    await reads(page, 'deploy changed the user intern')
+    await waitForHeadline(page, 'deploy changed the user intern')
     expect(await page.locator('.diff th').allInnerTexts()).to.have.members(['Roles', 'Expires'])
     await inspect(page, 'history-user')
-    await reads(other, 'deploy changed a user')
+    await waitForHeadline(other, 'deploy changed a user')
     expect(await other.getByRole('main').innerText()).not.to.contain('intern')
     await inspect(other, 'history-user-hidden')
     for (const one of [page, other]) expect(await link(one, 'Undo this change').count()).to.equal(0)
@@ -270,7 +273,7 @@ describe('page with users', () => {
 
   it('follows the roles of an open page, and asks for a token once the user is removed', async () => {
     const page = await cluster.open('/routes/orders', await addUser('newcomer', []))
-    await reads(page, 'You have no role')
+    await waitForHeadline(page, 'You have no role')
     await page.getByText('Signed in as newcomer no role').waitFor()
     await inspect(page, 'no-role')
     await cluster.ask('PATCH /rbac/users/newcomer', { roles: ['admin'] }, cluster.nodes[1])
@@ -279,7 +282,7 @@ describe('page with users', () => {
     await page.getByText('Signed in as newcomer read-only').waitFor()
     expect(await button(page, /^Save/).count()).to.equal(0)
     await cluster.ask('DELETE /rbac/users/newcomer', undefined, cluster.nodes[1])
-    await reads(page, 'Your token is no longer valid')
+    await waitForHeadline(page, 'Your token is no longer valid')
     await signIn(page, tokens.editor)
     await page.getByText('Signed in as token editor super-admin').waitFor()
     expect(await field(page, 'Hosts').inputValue()).to.equal('typed.test')
@@ -294,7 +297,7 @@ describe('page with users', () => {
     const failed: string[] = []
     page.on('response', (response) => void (response.status() > 401 && failed.push(response.url())))
     await signIn(page, tokens.editor)
-    await reads(page, 'Users are not enabled on this node')
+    await waitForHeadline(page, 'Users are not enabled on this node')
     expect(await page.getByRole('banner').innerText()).not.to.match(/Users|super-admin/)
     expect(failed).to.deep.equal([])
   })

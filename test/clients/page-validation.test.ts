@@ -1,6 +1,14 @@
 // The page loads an OpenAPI document from a file, and shows the requests that violate it.
 import { expect } from 'chai'
-import { button, field, inspect, PageCluster, reads, readToken, row } from '../support/admin/page.ts'
+import {
+  button,
+  field,
+  inspect,
+  PageCluster,
+  readToken,
+  row,
+  waitForHeadline,
+} from '../support/admin/page.ts'
 import { paymentsDocument, postPayment } from '../support/plugins/payments-document.ts'
 import { requireProgram } from '../support/programs/program.ts'
 
@@ -33,7 +41,7 @@ describe('page with a validator', () => {
     expect(await field(page, 'API spec').inputValue()).to.include('Zürich')
     await inspect(page, 'validator-edit')
     await button(page, 'Save to 3 nodes').click()
-    await reads(page, /^Applied on 3 of 3 nodes in \d/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes in \d/)
     expect(await page.locator('main').innerText()).to.not.include('Zürich')
     expect((await pluginOf('edited')).config.api_spec).to.equal(text)
     const routePage = await cluster.open('/routes/edited')
@@ -50,7 +58,7 @@ describe('page with a validator', () => {
     await button(row(page, 'POST /payments: body must have the property'), 'Show 1').waitFor()
     await inspect(page, 'validator-refusals')
     await wrongType.filter({ hasText: 'forwarded it: 200' }).getByRole('link').click()
-    await reads(page, 'oas-validation found it invalid, but forwarded it: 200')
+    await waitForHeadline(page, 'oas-validation found it invalid, but forwarded it: 200')
     await page.locator('.facts').getByText('body /amount must be an integer').waitFor()
     await page.locator('.flow').getByText('receives POST').waitFor()
     await inspect(page, 'validator-forwarded')

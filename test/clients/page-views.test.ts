@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { Page } from 'playwright-core'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { button, field, inspect, link, PageCluster, reads, row } from '../support/admin/page.ts'
+import { button, field, inspect, link, PageCluster, row, waitForHeadline } from '../support/admin/page.ts'
 import { requireProgram } from '../support/programs/program.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
@@ -71,7 +71,7 @@ describe('views of the page', () => {
   const find = (page: Page) => page.getByRole('searchbox')
   const signedIn = async (view: string, sentence: string | RegExp) => {
     const page = await cluster.open(view)
-    await reads(page, sentence)
+    await waitForHeadline(page, sentence)
     return page
   }
 
@@ -107,7 +107,7 @@ describe('views of the page', () => {
     const page = await signedIn('/routes', /^10.004 routes/)
     for (const node of cluster.nodes)
       for (const path of ['/v1', '/v1', '/v1', '/invoices', '/invoices/fail']) await node.call(path)
-    await reads(page, '1 route is returning errors')
+    await waitForHeadline(page, '1 route is returning errors')
     await page.locator('[aria-rowindex="2"]', { hasText: /invoices.*50%/s }).waitFor()
     await page.locator('[aria-rowindex="3"]', { hasText: 'fallback' }).waitFor()
     await inspect(page, 'routes')
@@ -115,7 +115,7 @@ describe('views of the page', () => {
     await page.getByText(/^1 of 10.004 routes matches/).waitFor()
     await link(page, 'invoices').click()
     await page.getByText('6 requests: 0 returned 4xx, 3 returned 5xx').waitFor()
-    await reads(page, /^invoices is returning errors for 50% of requests$/)
+    await waitForHeadline(page, /^invoices is returning errors for 50% of requests$/)
     await row(page, /127.0.0.1:\d+ answered with 500/)
       .first()
       .waitFor()
@@ -133,10 +133,10 @@ describe('views of the page', () => {
     const page = await signedIn('/explain', 'What happens to a request?')
     await cluster.nodes[2].call('/v1/orders/7?secret=1')
     await link(page, /^GET 127.0.0.1:\d+\/v1\/orders\/7$/).click()
-    await reads(page, 'key-auth refused it with 401')
+    await waitForHeadline(page, 'key-auth refused it with 401')
     await field(page, 'Headers, one per line').fill('apikey: key-of-acme')
     await button(page, 'Explain').click()
-    await reads(page, 'acl rejects it with 403')
+    await waitForHeadline(page, 'acl rejects it with 403')
     expect(page.url()).to.not.include('key-of-acme')
     expect(await page.locator('.flow b').allInnerTexts()).to.deep.equal([
       'orders',
@@ -151,16 +151,16 @@ describe('views of the page', () => {
 
     await link(page, 'Add acme to partners').click()
     await button(page, 'Save to 3 nodes').click()
-    await reads(page, /^Applied on 3 of 3 nodes/)
+    await waitForHeadline(page, /^Applied on 3 of 3 nodes/)
     await page.goBack()
-    await reads(page, 'orders receives the request')
+    await waitForHeadline(page, 'orders receives the request')
     await field(page, 'URL').fill("curl -X POST 'shop.test/nowhere'")
     await page.keyboard.press('Enter')
-    await reads(page, 'No route matches: 404')
+    await waitForHeadline(page, 'No route matches: 404')
     await field(page, 'Consumer').fill('nobody')
     await page.keyboard.press('Enter')
     await page.getByRole('alert').getByText('there is no consumer nobody').waitFor()
-    await reads(page, 'This request cannot be explained')
+    await waitForHeadline(page, 'This request cannot be explained')
   })
 
   it('show every change with author, time and fields, and hold new ones back under the pointer', async () => {
@@ -173,9 +173,9 @@ describe('views of the page', () => {
     await row(page, 'invoices').first().hover()
     for (const username of ['one', 'two']) await cluster.ask('POST /consumers', { username })
     await button(page, '2 new changes').waitFor()
-    await reads(page, 'deploy changed invoices')
+    await waitForHeadline(page, 'deploy changed invoices')
     await page.mouse.move(0, 0)
-    await reads(page, 'deploy created two')
+    await waitForHeadline(page, 'deploy created two')
 
     await row(page, /and 10.0\d\d other entities/)
       .getByRole('link')
@@ -185,21 +185,21 @@ describe('views of the page', () => {
     await page.getByText(/^9 to 16 of 10.0\d\d/).waitFor()
     await inspect(page, 'history-file')
     await find(page).fill('by:editor')
-    await reads(page, 'editor created partners of acme')
+    await waitForHeadline(page, 'editor created partners of acme')
     await find(page).fill('tenant-7777')
-    await reads(page, 'deploy created tenant-7777')
+    await waitForHeadline(page, 'deploy created tenant-7777')
     await page.goto(page.url().replace(/#.*/, '#/history?change=999999'))
-    await reads(page, 'Change 999999 is not in the change log')
+    await waitForHeadline(page, 'Change 999999 is not in the change log')
   })
 
   it('show the health of targets as it changes, and drain one by a command', async () => {
     const page = await signedIn('/upstreams', '1 upstream')
     await link(page, 'pool').click()
-    await reads(page, /^pool: 2 of 2 targets are receiving requests/)
+    await waitForHeadline(page, /^pool: 2 of 2 targets are receiving requests/)
     const { answer } = spare
     spare.answer = (_, response) => response.writeHead(503).end()
     const address = new URL(spare.url).host
-    await reads(page, new RegExp(`1 of 2 targets.*${address} is unhealthy`))
+    await waitForHeadline(page, new RegExp(`1 of 2 targets.*${address} is unhealthy`))
     await page
       .getByText(
         /It returned errors \(status 503\). It became unhealthy at .*All 3 nodes report this.* 1 successful check/,
@@ -207,15 +207,15 @@ describe('views of the page', () => {
       .waitFor()
     await inspect(page, 'upstream')
     await link(page, 'Upstreams').click()
-    await reads(page, '1 upstream has unhealthy targets')
+    await waitForHeadline(page, '1 upstream has unhealthy targets')
     await inspect(page, 'upstreams')
     spare.answer = answer
-    await reads(page, /^1 upstream$/)
+    await waitForHeadline(page, /^1 upstream$/)
 
     await find(page).press('Backspace')
     await page.keyboard.type(`drain pool ${address}`)
     await page.keyboard.press('Enter')
-    await reads(page, address)
+    await waitForHeadline(page, address)
     expect(await field(page, 'Weight').inputValue()).to.equal('0')
     await button(page, 'Save to 3 nodes').click()
     await link(page, 'Open the upstream').click()
@@ -234,7 +234,7 @@ describe('views of the page', () => {
     await inspect(page, 'search')
     await page.keyboard.press('ArrowDown')
     await page.keyboard.press('Escape')
-    await reads(page, '3 of 3 nodes in sync')
+    await waitForHeadline(page, '3 of 3 nodes in sync')
 
     const { headers } = await cluster.nodes[1].call('/v1/orders')
     const written = await cluster.ask('POST /consumers', { username: 'numbered' })
@@ -256,11 +256,11 @@ describe('views of the page', () => {
       ['no such thing', 'Nothing matches'],
     ] as const) {
       await page.goto(page.url().replace(/#.*/, '#/file'))
-      await reads(page, 'Apply a configuration file')
+      await waitForHeadline(page, 'Apply a configuration file')
       await find(page).fill(String(text))
       expect(page.url()).to.not.include('key-of-acme')
       await page.keyboard.press('Enter')
-      await reads(page, sentence)
+      await waitForHeadline(page, sentence)
       expect(page.url()).to.not.include('key-of-acme')
     }
   })

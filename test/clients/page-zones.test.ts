@@ -1,6 +1,6 @@
 // The page of a cluster with one node in the zone ams, and two in fra.
 import { expect } from 'chai'
-import { inspect, PageCluster, reads, row, tokens } from '../support/admin/page.ts'
+import { inspect, PageCluster, row, tokens, waitForHeadline } from '../support/admin/page.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { requireProgram } from '../support/programs/program.ts'
 
@@ -48,9 +48,9 @@ describe('page of a cluster with zones', () => {
 
   it('names a zone whose nodes have all failed', async () => {
     const page = await open('/cluster')
-    await reads(page, '3 of 3 nodes in sync')
+    await waitForHeadline(page, '3 of 3 nodes in sync')
     for (const node of cluster.nodes) if (node !== ams) node.signal('SIGKILL')
-    await reads(page, /1 of 3 nodes in sync. Zone fra has failed/)
+    await waitForHeadline(page, /1 of 3 nodes in sync. Zone fra has failed/)
     await inspect(page, 'zones-failed')
     const advice = await page.getByRole('list', { name: 'What to do' }).innerText()
     expect(advice).to.include('Take all nodes in fra out of the load balancer')

@@ -17,8 +17,8 @@ import { probeSharing } from '../../src/datastore/postgres/shared-sessions.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../support/datastore/postgres.ts'
 import { openDatabase } from '../support/event-log/log.ts'
-import { type Answer, NodeProcess, patientCluster } from '../support/node/node-process.ts'
-import { untilWhole } from '../support/node/recovery.ts'
+import { NodeProcess, patientCluster, type TestResponse } from '../support/node/node-process.ts'
+import { untilAllNodesCounted } from '../support/node/recovery.ts'
 import { PgBouncer } from '../support/programs/pgbouncer.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { Traffic } from '../support/proxy/traffic.ts'
@@ -276,7 +276,7 @@ describe('nodes behind PgBouncer in transaction mode', () => {
     return client
   }
 
-  const appliedBy = ({ headers }: Answer) => headers.get('x-troop-applied')
+  const appliedBy = ({ headers }: TestResponse) => headers.get('x-troop-applied')
   const enter = async (node: NodeProcess, key: string) => (await node.call(`/guarded?apikey=${key}`)).status
 
   it('start together on an empty database, after they have said that they wait for the lock', async () => {
@@ -348,7 +348,7 @@ describe('nodes behind PgBouncer in transaction mode', () => {
     const refused = await first.askGateway('POST', '/consumers', { username: 'paused' })
     await pooler.command('resume')
     expect(refused.status).to.equal(503)
-    await untilWhole([first, second])
+    await untilAllNodesCounted([first, second])
     expect(appliedBy(await first.askGateway('PUT', '/consumers/resumed', {}))).to.equal('2/2')
     const counts = (await Promise.all(traffic.map((one) => one.stop()))).flatMap((one) => [...one.values()])
     expect(counts.flatMap(Object.keys)).to.deep.equal(Array(4).fill('200'))

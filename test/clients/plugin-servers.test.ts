@@ -20,7 +20,7 @@ import { runProgram } from '../support/programs/run-program.ts'
 import { GrpcClient, GrpcServer } from '../support/proxy/grpc-server.ts'
 import { root } from '../support/sources.ts'
 import { childrenOf } from '../support/usage.ts'
-import { askUntil, inTime, nextEvent, until } from '../support/wait.ts'
+import { inTime, nextEvent, retryUntil, until } from '../support/wait.ts'
 
 const guards = ['go-guard', 'python-guard', 'js-guard'] as const
 const key = { 'x-key': 'open' }
@@ -97,7 +97,7 @@ describe('plugin servers', () => {
 
   /** Waits until the guard serves. */
   async function pidOf(guard: string): Promise<number> {
-    const { body } = await askUntil(
+    const { body } = await retryUntil(
       () => node.call(`/${guard}`, { headers: key }),
       ({ status }) => status === 200,
     )

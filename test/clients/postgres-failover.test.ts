@@ -4,7 +4,7 @@ import { systemClock } from '../../src/base/clock.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
 import { NodeProcess, patientCluster } from '../support/node/node-process.ts'
-import { untilWhole } from '../support/node/recovery.ts'
+import { untilAllNodesCounted } from '../support/node/recovery.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 import { eventually, until } from '../support/wait.ts'
 
@@ -41,7 +41,7 @@ describe('nodes on a primary and a standby', () => {
   let writes = 0
   /** Waits until each node can write, both apply its change, and both listen on `primary`. */
   async function recovered(primary: DebianPostgres): Promise<void> {
-    await untilWhole(nodes)
+    await untilAllNodesCounted(nodes)
     for (const node of nodes) {
       const { status, headers, text } = await node.askGateway('POST', '/consumers', {
         username: `user-${++writes}`,

@@ -9,11 +9,11 @@ import type { JsonObject } from '../../src/base/json.ts'
 import { Reader, readPage } from '../support/manual/reader.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
 import { troopProgram } from '../support/node/bundle.ts'
-import { nameOf, untilResumable, writeToAll } from '../support/node/far-planes.ts'
 import { type Launch, type NodeProcess, patientPostgres } from '../support/node/node-process.ts'
 import { linkAddress, Planes } from '../support/node/planes.ts'
-import { untilDatastoreAnswers } from '../support/node/recovery.ts'
+import { untilDatastoreResponds } from '../support/node/recovery.ts'
 import { checkOutRelease, releases } from '../support/node/released-checkout.ts'
+import { nameOf, untilResumable, writeToAll } from '../support/node/remote-planes.ts'
 import { Revokers } from '../support/node/revokers.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 import { skipWithout } from '../support/programs/program.ts'
@@ -198,7 +198,7 @@ describe('an upgrade of Postgres', () => {
   }
 
   async function expectReturn(): Promise<void> {
-    wire.mend()
+    wire.reconnect()
     for (const key of ['first', 'third'])
       await eventually(async () => expect((await cutOff.call(`/?apikey=${key}`)).status).to.equal(401))
     const { passed, failed } = await stopTraffic()
@@ -275,7 +275,7 @@ describe('an upgrade of Postgres', () => {
     await follow('End the replication')
     await old.stop()
     await controlPlane.logged(/datastore has moved/)
-    await untilDatastoreAnswers(controlPlane)
+    await untilDatastoreResponds(controlPlane)
     await stopControlPlane()
     await controlPlane.configure(loginTo(next))
     await controlPlane.launch()

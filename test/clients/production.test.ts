@@ -19,7 +19,7 @@ import { Reader, readPage } from '../support/manual/reader.ts'
 import { freePort } from '../support/network/free-port.ts'
 import { troopProgram } from '../support/node/bundle.ts'
 import { patientCluster, send } from '../support/node/node-process.ts'
-import { type AskedNode, untilDatastoreAnswers, untilWhole } from '../support/node/recovery.ts'
+import { type QueriedNode, untilAllNodesCounted, untilDatastoreResponds } from '../support/node/recovery.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 import { requireProgram, skipWithout } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
@@ -167,15 +167,15 @@ describe('the set-up for production in the manual @slow', () => {
   /** The guides begin with a healthy cluster, and the previous one may have disturbed it. */
   async function untilHealthy(token: string, username: string): Promise<void> {
     const headers = { authorization: `Bearer ${token}` }
-    const askedNode = (host: string): AskedNode => ({
+    const askedNode = (host: string): QueriedNode => ({
       dir: join(dir, host),
       askGateway: (method, path, body) => send(method, `http://${host}:${ports[8002]}${path}`, body, headers),
     })
     const [first, nodes] = [askedNode(hosts[0]), hosts.map(askedNode)]
-    for (const node of nodes) await untilDatastoreAnswers(node)
+    for (const node of nodes) await untilDatastoreResponds(node)
     // A node that has a change from after a restore has loaded all rows again.
     expect((await first.askGateway('POST', '/consumers', { username })).status).to.equal(201)
-    await untilWhole(nodes)
+    await untilAllNodesCounted(nodes)
     await eventually(async () =>
       expect((await first.askGateway('GET', '/health')).body.copy).to.equal('complete'),
     )

@@ -16,8 +16,8 @@ import { silentLogger } from '../../src/base/logs/logger.ts'
 import { Database } from '../../src/datastore/postgres/database.ts'
 import { certificate, chain, chainKey, rootCertificate } from '../support/network/certificate.ts'
 import { freePort } from '../support/network/free-port.ts'
+import { plainDatabase } from '../support/permissive-options.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
-import { plainDatabase } from '../support/unguarded.ts'
 
 const session = `select concat_ws(' ', current_user, current_database(), current_setting('port'), current_setting('work_mem'),
   case when inet_server_addr() is null then 'socket' when ssl then 'tls' else 'plain' end, client_dn,

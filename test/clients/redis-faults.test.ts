@@ -14,7 +14,7 @@ import { countPeriodsInRedis } from '../../src/plugins/kit/limits/redis-periods.
 import { type CountInRedis, preludes } from '../../src/plugins/kit/limits/redis-script.ts'
 import { countWindowsInRedis } from '../../src/plugins/kit/limits/redis-windows.ts'
 import { ManualClock } from '../support/base/manual-clock.ts'
-import { chanceFrom } from '../support/limits/counting-cluster.ts'
+import { seededFractions } from '../support/limits/counting-cluster.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
@@ -173,7 +173,7 @@ async function expectExact(program: string, { shape, mayRunAll, steps, seed }: R
   const workers = [localCountersBuffer(64), localCountersBuffer(64)].flatMap((buffer) =>
     [1, 2].map(() => resources.adopt(workerOf(redis, shape, clock, buffer), (made) => made.stop())),
   )
-  const chance = chanceFrom(seed)
+  const chance = seededFractions(seed)
   const pick = () => workers[Math.floor(chance() * workers.length)] as (typeof workers)[0]
   const key = `quota:{ada}:${shape === 'sizes' ? tenYears : 'year'}`
   const stored = async () =>

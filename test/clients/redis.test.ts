@@ -16,8 +16,8 @@ import { countWindowsInRedis } from '../../src/plugins/kit/limits/redis-windows.
 import { Upstream } from '../../src/testing/upstream.ts'
 import { ManualClock } from '../support/base/manual-clock.ts'
 import {
+  expectLowerBoundsApplied,
   expectPeriodAgreement,
-  expectRaising,
   expectWindowAgreement,
 } from '../support/limits/store-agreement.ts'
 import { certificate, certificateKey } from '../support/network/certificate.ts'
@@ -28,7 +28,7 @@ import { ServerProcess } from '../support/programs/server-process.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../support/proxy/models.ts'
 import { ask, type RawResponse } from '../support/proxy/raw-http.ts'
-import { askUntil, eventually, until } from '../support/wait.ts'
+import { eventually, retryUntil, until } from '../support/wait.ts'
 
 const nowhere = '00000000-0000-0000-0000-000000000000'
 /** Monday, 12:34:56; the hour began at `hourStart`. */
@@ -351,8 +351,8 @@ describe('policy redis', () => {
     const run: RunScript = (script, keys, ask) =>
       redis.eval(script, keys.length, ...keys, JSON.stringify(ask)) as never
     const countPeriods = countPeriodsInRedis('quota', (_, start, period) => `${start}:${period}`, clock)
-    await expectRaising((request) => countPeriods(run, request, true), 'periods')
-    await expectRaising((request) => countWindowsInRedis('ratelimit')(run, request, true), 'sizes')
+    await expectLowerBoundsApplied((request) => countPeriods(run, request, true), 'periods')
+    await expectLowerBoundsApplied((request) => countWindowsInRedis('ratelimit')(run, request, true), 'sizes')
   })
 
   it('passes numbers to commands as text, since Redis 7.2.4 turns round ones into exponents', async () => {
@@ -498,7 +498,7 @@ describe('policy redis', () => {
       await until(() => clock.hasTimerIn(100))
       expect(told(await get(0))).deep.equal([500, undefined])
       address.target = server.port
-      const response = await askUntil(
+      const response = await retryUntil(
         () => {
           clock.advance(1000)
           return get(0)
@@ -581,7 +581,7 @@ describe('policy redis', () => {
       }
       expect(await timeOut(0)).deep.equal([200, `${999 - passed}`])
       expect(await timeOut(1)).deep.equal([500, undefined])
-      proxy.mend()
+      proxy.reconnect()
       await until(bothCount)
       await proxy.stop()
     })

@@ -7,7 +7,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { readCopyId } from '../../src/node/control/token.ts'
 import { type WorkingDir, workingDirAt } from '../../src/node/host/working-dir.ts'
-import { expectRight, KeyedCluster, withoutEvents } from '../support/cluster/keyed-cluster.ts'
+import { expectCorrectStatuses, KeyedCluster, withoutEvents } from '../support/cluster/keyed-cluster.ts'
 import { erasureStep } from '../support/manual/erasure-steps.ts'
 import { freeAddress } from '../support/network/free-port.ts'
 import { testKey } from '../support/node/keyring.ts'
@@ -56,7 +56,7 @@ describe('a restart with Postgres', () => {
     await meanwhile()
     await node.launch()
     await atOnce()
-    expectRight(await cluster.visit(node))
+    expectCorrectStatuses(await cluster.visit(node))
     await cluster.settled()
     return (await readCopyId(dir.controlFile)) === before ? 'kept' : 'filled'
   }

@@ -4,7 +4,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { expectRight, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
+import { expectCorrectStatuses, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { checkOutRelease } from '../support/node/released-checkout.ts'
 import { until } from '../support/wait.ts'
@@ -87,18 +87,18 @@ describe('restores under running nodes', () => {
       const statuses = await cluster.underTraffic(running, async () => {
         if (!('isInPlace' in way)) await cluster.loseDatabase()
         await paused(way.run, async () => {
-          for (const node of cluster.nodes) expectRight(await cluster.visit(node))
+          for (const node of cluster.nodes) expectCorrectStatuses(await cluster.visit(node))
           for (const node of running) expect(await cluster.write(node)).to.equal('503 nowhere')
           await cluster.kill(restarted)
           await restarted.launch()
-          expectRight(await cluster.visit(restarted))
+          expectCorrectStatuses(await cluster.visit(restarted))
           for (const node of cluster.nodes)
             await until(async () => (await cluster.conditionOf(node)) === 'incomplete')
         })
         await restarted.logged(/the start from the local copy is completed/)
         await cluster.settled()
       })
-      expectRight(statuses)
+      expectCorrectStatuses(statuses)
       for (const node of cluster.nodes) expect(await cluster.write(node)).to.equal('201 3/3')
     })
   }
@@ -119,7 +119,7 @@ describe('restores under running nodes', () => {
     })
     await Promise.all([started, stopped.launch()])
     await cluster.settled()
-    expectRight(await cluster.visit(added))
+    expectCorrectStatuses(await cluster.visit(added))
 
     const logs = join(stopped.dir, 'work', 'logs')
     const [report = ''] = (await readdir(logs)).filter((file) => file.startsWith('lost-changes-'))
@@ -170,11 +170,11 @@ for (const [version, commit] of Object.entries({ '0.3.0': 'db37ed76', '0.4.0': '
       await cluster.loseDatabase()
       await cluster.client('pg_restore', '--single-transaction', '-d', 'gateway', dump)
       await until(async () => (await cluster.conditionOf(node)) === 'outdated')
-      expectRight(await cluster.visit(node))
+      expectCorrectStatuses(await cluster.visit(node))
 
       expect((await cluster.troop(node, 'migrations', 'up')).code).to.equal(0)
       await cluster.settled()
-      expectRight(await cluster.visit(node))
+      expectCorrectStatuses(await cluster.visit(node))
       expect((await node.askGateway('GET', '/consumer_groups/later')).status).to.equal(404)
     })
   })

@@ -6,7 +6,7 @@ import { systemClock } from '../../src/base/clock.ts'
 import { workingDirAt } from '../../src/node/host/working-dir.ts'
 import { loadConfig } from '../../src/settings/config.ts'
 import { exportWholeCopy } from '../support/admin/exports.ts'
-import { callers, expectRight, KeyedCluster, takeReport } from '../support/cluster/keyed-cluster.ts'
+import { callers, expectCorrectStatuses, KeyedCluster, takeReport } from '../support/cluster/keyed-cluster.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { until } from '../support/wait.ts'
 
@@ -58,7 +58,7 @@ for (const isPooled of [false, true]) {
     }
 
     async function expectRightCallers(node: NodeProcess): Promise<void> {
-      expectRight(await cluster.visit(node))
+      expectCorrectStatuses(await cluster.visit(node))
       for (const key of revoked) expect(await statusOf(node, key), key).to.equal(401)
     }
 

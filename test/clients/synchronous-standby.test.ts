@@ -1,7 +1,7 @@
 // Two real nodes on a primary whose synchronous standby is away.
 import { expect } from 'chai'
 import { NodeProcess, patientCluster } from '../support/node/node-process.ts'
-import { untilWhole } from '../support/node/recovery.ts'
+import { untilAllNodesCounted } from '../support/node/recovery.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 import { eventually, until } from '../support/wait.ts'
 
@@ -37,7 +37,7 @@ describe('nodes on a primary with a synchronous standby', () => {
     const start = () => NodeProcess.start(unused, { postgres: { url }, cluster: patientCluster })
     node = await start()
     other = await start()
-    await untilWhole([node, other])
+    await untilAllNodesCounted([node, other])
     await node.askGateway('POST', '/consumers', { username: 'ann' })
     await node.askGateway('POST', '/consumers/ann/key-auth', { key: 'lost-key' })
     await node.askGateway('POST', '/routes', { paths: ['/'] })

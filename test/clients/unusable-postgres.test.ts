@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { expectRight, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
+import { expectCorrectStatuses, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { until } from '../support/wait.ts'
 
@@ -76,7 +76,7 @@ describe('nodes on a Postgres that cannot be used', () => {
     try {
       await node.launch()
       expect(node.output).to.include('serves from its local copy').and.include('could not open file')
-      expectRight(await cluster.visit(node))
+      expectCorrectStatuses(await cluster.visit(node))
     } finally {
       await repair()
     }
@@ -90,7 +90,7 @@ describe('nodes on a Postgres that cannot be used', () => {
       try {
         await node.launch()
         expect(node.output).to.include('serves from its local copy').and.include(says)
-        for (const one of cluster.nodes) expectRight(await cluster.visit(one))
+        for (const one of cluster.nodes) expectCorrectStatuses(await cluster.visit(one))
       } finally {
         await end()
       }
@@ -105,7 +105,7 @@ describe('nodes on a Postgres that cannot be used', () => {
       node.signal('SIGTERM')
       await node.ended()
       await node.launch()
-      expectRight(await cluster.visit(node))
+      expectCorrectStatuses(await cluster.visit(node))
       await until(async () => (await cluster.conditionOf(node)) === 'read-only')
       expect((await cluster.troop(node, 'status')).stdout)
         .to.include('takes no changes')
@@ -132,7 +132,7 @@ describe('nodes on a Postgres that cannot be used', () => {
     await cluster.loseDatabase()
     await Promise.all(cluster.nodes.map((one) => cluster.kill(one)))
     await Promise.all(cluster.nodes.map((one) => one.launch()))
-    for (const one of cluster.nodes) expectRight(await cluster.visit(one))
+    for (const one of cluster.nodes) expectCorrectStatuses(await cluster.visit(one))
     expect(await cluster.sql(`select from pg_tables where schemaname = 'public'`)).to.equal('')
     const { stdout } = await cluster.troop(node, 'status')
     expect(stdout).to.include('has no tables of troop').and.include('troop migrations up')
@@ -147,7 +147,7 @@ describe('nodes on a Postgres that cannot be used', () => {
     await node.launch()
     for (const one of cluster.nodes) {
       await until(async () => (await cluster.conditionOf(one)) === 'other-cluster')
-      expectRight(await cluster.visit(one))
+      expectCorrectStatuses(await cluster.visit(one))
       expect(await cluster.write(one)).to.equal('503 nowhere')
     }
   })

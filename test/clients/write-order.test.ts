@@ -6,8 +6,8 @@ import pg from 'pg'
 import type { JsonObject } from '../../src/base/json.ts'
 import { lockKeyOf } from '../../src/datastore/postgres/write-transaction.ts'
 import { subjectOf } from '../../src/model/tables/subjects.ts'
-import { type Answer, NodeProcess, patientCluster } from '../support/node/node-process.ts'
-import { untilWhole } from '../support/node/recovery.ts'
+import { NodeProcess, patientCluster, type TestResponse } from '../support/node/node-process.ts'
+import { untilAllNodesCounted } from '../support/node/recovery.ts'
 import { checkOutRelease } from '../support/node/released-checkout.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 import { Nginx } from '../support/programs/nginx.ts'
@@ -129,7 +129,7 @@ describe('a write that follows an abandoned one', () => {
       )
     }
     nodes = { one: await start('60s'), other: await start('60s'), hasty: await start('2s') }
-    await untilWhole(Object.values(nodes))
+    await untilAllNodesCounted(Object.values(nodes))
     await nodes.one.askGateway('POST', '/consumers', { id: ada, username: 'ada' })
     await nodes.one.askGateway('POST', '/routes', { paths: ['/'] })
     await nodes.one.askGateway('POST', '/plugins', { name: 'key-auth' })
@@ -153,7 +153,7 @@ describe('a write that follows an abandoned one', () => {
     api: Api,
     [method, entity, label]: Parameters<Api['request']>,
     signal?: AbortSignal,
-  ): Promise<Pick<Answer, 'status' | 'text'>> {
+  ): Promise<Pick<TestResponse, 'status' | 'text'>> {
     const [path, body] = api.request(method, entity, label)
     const response = await fetch(`${node === 'nginx' ? nginx.url : nodes[node][api.listener]}${path}`, {
       method,
@@ -207,7 +207,7 @@ describe('a write that follows an abandoned one', () => {
     // Writes share commits only while another one is under way.
     await psql.query('select pg_advisory_lock($1)', [lockKeyOf('/consumers/bo')])
     const company = nodes[firstNode === 'nginx' ? 'one' : firstNode].askGateway('PUT', '/consumers/bo', {})
-    let answers: Promise<Pick<Answer, 'status' | 'text'>>[]
+    let answers: Promise<Pick<TestResponse, 'status' | 'text'>>[]
     try {
       await until(async () => (await psql.query('select from pg_locks where not granted')).rowCount === 1)
       for (const node of way.slice(0, -1)) {

@@ -4,7 +4,7 @@ import type { Server } from 'node:net'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { testDatabase } from '../support/datastore/postgres.ts'
-import { Issuing } from '../support/network/issuing.ts'
+import { OpensslIssuer } from '../support/network/issuing.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { runProgram } from '../support/programs/run-program.ts'
 import { type Container, ContainerNode } from './support/container-node.ts'
@@ -166,9 +166,9 @@ describe("the two hybrid examples of Kong's chart", () => {
 
 describe('a compose file of Kong with an authority', () => {
   const shared = inSandbox()
-  let issuing: Issuing
+  let issuing: OpensslIssuer
   before(() => {
-    issuing = new Issuing()
+    issuing = new OpensslIssuer()
   })
   after(() => issuing?.stop())
 

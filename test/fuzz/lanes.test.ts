@@ -14,7 +14,7 @@ import type { Reply } from '../../src/proxy/inbound/inbound.ts'
 import { defaultLimits } from '../../src/proxy/inbound/limits.ts'
 import { counterCount, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { seededRandom, whole } from '../simulation/chance.ts'
-import { type Lane, lanes } from '../support/proxy/lanes.ts'
+import { type ParserPath, parserPaths } from '../support/proxy/parser-paths.ts'
 import { connect } from '../support/proxy/raw-http.ts'
 import { compare } from './lanes/comparison.ts'
 import { readCorpus } from './lanes/corpus.ts'
@@ -51,7 +51,7 @@ describe('HTTP parsers on random requests', () => {
   })
 
   it('gets identical responses from both parsers, byte for byte @slow', async () => {
-    const pair = await Promise.all(lanes.map((lane) => new ScriptedInbound(lane).start()))
+    const pair = await Promise.all(parserPaths.map((lane) => new ScriptedInbound(lane).start()))
     const [fast] = pair as [ScriptedInbound, ScriptedInbound]
     try {
       await fc.assert(
@@ -226,7 +226,7 @@ class ScriptedInbound {
   /** What came of the conversation in hand. */
   #seen: Record<string, unknown>[] = []
 
-  constructor(lane: Lane) {
+  constructor(lane: ParserPath) {
     this.#inbound = new HttpInbound({
       limits: {},
       handler: (incoming, reply) => this.#take(incoming, reply),

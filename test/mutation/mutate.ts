@@ -4,7 +4,7 @@ import { availableParallelism, constants } from 'node:os'
 import { relative, resolve } from 'node:path'
 import { signalAll } from '../runner/timed-process.ts'
 import { root } from '../support/sources.ts'
-import { misused, numberOf, toolArgs } from '../support/tool-args.ts'
+import { exitWithUsage, numberOf, toolArgs } from '../support/tool-args.ts'
 import { equivalences } from './equivalent-mutants.ts'
 import { describeMutant, type Mutant, sampleOf } from './mutant.ts'
 import { MutationRun, type Verdict } from './mutation-run.ts'
@@ -55,7 +55,7 @@ if (values.list) {
 
 function positiveInteger(option: string, text: string): number {
   if (/^[1-9]\d*$/.test(text)) return Number(text)
-  return misused(usage, `--${option}: expected an integer, 1 or greater, got ${JSON.stringify(text)}`)
+  return exitWithUsage(usage, `--${option}: expected an integer, 1 or greater, got ${JSON.stringify(text)}`)
 }
 
 function selectedMutants(mutants: Mutant[]): Mutant[] {
@@ -67,7 +67,7 @@ function selectedMutants(mutants: Mutant[]): Mutant[] {
         filter === id || [path, `${path}:${line}`].includes(place) || path.startsWith(`${place}/`),
     )
     if (matches.length > 0) return matches
-    return misused(
+    return exitWithUsage(
       usage,
       `${filter}: no such mutant in test/mutation/scope.ts, or it is recorded as equivalent`,
     )

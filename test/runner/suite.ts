@@ -7,7 +7,7 @@ import { prepareServer } from '../support/datastore/postgres.ts'
 import { bundleProgram } from '../support/node/bundle.ts'
 import { releasesVariable } from '../support/node/released-checkout.ts'
 import { root } from '../support/sources.ts'
-import { misused, toolArgs } from '../support/tool-args.ts'
+import { exitWithUsage, toolArgs } from '../support/tool-args.ts'
 import { Budget } from './budget.ts'
 import type { TestResult } from './job-reporter.ts'
 import { saveJobTimes } from './job-times.ts'
@@ -105,16 +105,16 @@ process.exitCode = report.hasPassed ? 0 : 1
 
 function chooseRun(): Run {
   if (suites.join() === 'failed') {
-    const last = lastRun.read() ?? misused(usage, 'failed: no earlier run was recorded')
+    const last = lastRun.read() ?? exitWithUsage(usage, 'failed: no earlier run was recorded')
     return { jobs: last.jobs, env: { ...process.env, ...last.env } }
   }
   const [index = 0, count = 0] = (values.shard ?? '1/1').split('/').map(Number)
   if (!(Number.isInteger(index) && Number.isInteger(count) && index >= 1 && index <= count))
-    misused(usage, `--shard: expected a part such as 1/3, got "${values.shard}"`)
+    exitWithUsage(usage, `--shard: expected a part such as 1/3, got "${values.shard}"`)
   try {
     return { jobs: shardOf(jobsOf(...suites), index, count), env: process.env }
   } catch (error) {
-    return misused(usage, (error as Error).message)
+    return exitWithUsage(usage, (error as Error).message)
   }
 }
 

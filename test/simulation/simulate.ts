@@ -1,5 +1,5 @@
 // npm run simulate: runs seeds and says what happened. docs/internals/testing.md explains them.
-import { misused, numberOf, toolArgs } from '../support/tool-args.ts'
+import { exitWithUsage, numberOf, toolArgs } from '../support/tool-args.ts'
 import { campaign } from './campaign.ts'
 import { type FaultKind, faultKinds } from './faults.ts'
 import { type Plan, planOf } from './plan.ts'
@@ -74,7 +74,7 @@ function faultsNamed(names: string | undefined): readonly FaultKind[] | undefine
   const known = names.split(',').map((name) => name.trim()) as FaultKind[]
   const unknown = known.find((name) => !faultKinds.includes(name))
   if (unknown !== undefined)
-    misused(usage, `no fault is called "${unknown}"; there are ${faultKinds.join(', ')}`)
+    exitWithUsage(usage, `no fault is called "${unknown}"; there are ${faultKinds.join(', ')}`)
   return known
 }
 

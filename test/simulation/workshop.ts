@@ -36,7 +36,7 @@ export class Workshop {
       'src',
       'migrations',
       'test/simulation',
-      'test/support/unguarded.ts',
+      'test/support/permissive-options.ts',
     ]) {
       await mkdir(dirname(join(dir, path)), { recursive: true })
       await cp(join(root, path), join(dir, path), { recursive: true })

@@ -1,4 +1,4 @@
-// Samples and recordings that lie beside the repository. Tests read them in place.
+// Samples and recordings that are stored next to the repository. Tests read them in place.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './sources.ts'

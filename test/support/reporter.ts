@@ -1,4 +1,4 @@
-// Mocha's usual report, followed by a line with the number of passed and failed tests.
+// Mocha's default report, followed by a line with the number of passed and failed tests.
 import Mocha from 'mocha'
 
 const { EVENT_RUN_END } = Mocha.Runner.constants

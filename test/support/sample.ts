@@ -1,10 +1,12 @@
-// Recordings and cases that lie beside the checkout, too large or too foreign to be part of it.
+// Loads recordings and test cases that are stored outside the checkout, because they are too large or come
+// from third parties.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './sources.ts'
 
 /**
- * The values of a file of JSON lines; the tests of `context` are skipped, with a notice, where it is missing.
+ * Returns the values of a JSON Lines file. If the file is missing, skips the tests of `context` with a
+ * notice.
  */
 export function requireSample<T>(context: Mocha.Context, path: string): T[] {
   let text: string

@@ -16,7 +16,8 @@ export function mochaGlobalSetup(this: Mocha.Runner): void {
     fairClock.stopTicking()
     restriction?.[Symbol.dispose]()
   })
-  // Fixed seeds: a failure comes from the change at hand. `npm run fuzz` tries new cases.
+  // Fixed seeds: a failure is then caused by the current change, not by new random cases. `npm run fuzz`
+  // tries new cases.
   if (process.env.FUZZ === undefined) fc.configureGlobal({ seed: 1 })
   // Mocha ignores unhandled rejections. Thrown, they become uncaught exceptions, which fail the running test.
   process.on('unhandledRejection', rethrow)
@@ -29,7 +30,7 @@ export async function mochaGlobalTeardown(): Promise<void> {
     console.error('a test left something open:', process.getActiveResourcesInfo())
     process.exit(1)
   }
-  // Mocha ends with its last handle. If it still runs after this time, a test has left a handle open.
+  // Mocha exits when its last handle closes. If it still runs after this time, a test has left a handle open.
   setTimeout(leftBehind, exitLimitMs).unref()
 }
 

@@ -1,5 +1,5 @@
-// The repository as text: what tidy.test.ts judges and docs.ts reads. Plain text is enough, since Biome keeps
-// the form of imports and declarations.
+// Reads the repository's source files as text, for the checks of tidy.test.ts and for docs.ts. No parser is
+// needed, since Biome formats imports and declarations uniformly.
 import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, normalize, relative } from 'node:path'
 
@@ -9,14 +9,14 @@ export const root = dirname(dirname(import.meta.dirname))
 export const version: string = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).version
 
 export interface Source {
-  /** From the root, e.g. `src/base/rpc/wire.ts`. */
+  /** Relative to the root, e.g. `src/base/rpc/wire.ts`. */
   readonly path: string
   readonly text: string
   readonly imports: readonly Import[]
 }
 
 export interface Import {
-  /** From the root, with its extension; packages are left out. */
+  /** Relative to the root, with its extension; packages are left out. */
   readonly path: string
   /** `import type`, or `import()` in a type. */
   readonly typeOnly: boolean
@@ -49,7 +49,7 @@ function importsOf(path: string, code: string): Import[] {
   ]
 }
 
-/** The code with comments blanked out; what looks like one inside a text of one line is kept. */
+/** Returns the code with comments replaced by spaces. Comment-like content in single-line strings is kept. */
 export function withoutComments(text: string): string {
   return text.replace(
     /'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|\/\*[\s\S]*?\*\/|(?<![:\\/])\/\/[^\n]*/g,

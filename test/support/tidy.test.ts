@@ -1,4 +1,4 @@
-// What the repository promises about itself, held against its text.
+// Checks the repository's conventions for structure, style and documentation against its files.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { expect } from 'chai'
@@ -11,7 +11,7 @@ import {
   folderOf,
   type ImportRule,
   topFolders,
-  validateDoor,
+  validateEntryPoint,
   validateLayers,
   validatePlugins,
   validateSubfolders,
@@ -30,7 +30,7 @@ const allCode = [...sources, ...readSources('test', 'docs/examples')]
 describe('the repository', () => {
   after(() => console.log(`\n  ${linesByFolder(sources)}`))
 
-  it('has the folders of the architecture in src, each of which imports only those before it', () => {
+  it('has exactly the documented folders in src, and each imports only from earlier ones', () => {
     expect(readdirSync(join(root, 'src')).filter((name) => !name.includes('.'))).to.have.members(topFolders)
     expect(wrongImports(validateTopFolders)).to.deep.equal([])
   })
@@ -43,7 +43,7 @@ describe('the repository', () => {
     }
   })
 
-  it('imports across folders only along the arrows of the layering table', () => {
+  it('imports across folders only as the layering table allows', () => {
     expect(wrongImports(validateLayers)).to.deep.equal([])
   })
 
@@ -55,8 +55,8 @@ describe('the repository', () => {
     expect(wrongImports(validatePlugins)).to.deep.equal([])
   })
 
-  it('enters each folder by its door', () => {
-    expect(wrongImports(validateDoor)).to.deep.equal([])
+  it("imports from another folder only through that folder's entry points", () => {
+    expect(wrongImports(validateEntryPoint)).to.deep.equal([])
   })
 
   it('has only plugins in src/plugins/shipped, and only commands in commands', () => {
@@ -76,7 +76,7 @@ describe('the repository', () => {
     expect(cycles(sources)).to.deep.equal([])
   })
 
-  it('asks for time and chance only in src/base, and in the clock of the page', () => {
+  it('reads the clock and randomness only in src/base and in the clock of the Admin UI', () => {
     const forbidden =
       /\bDate\.now\b|\bnew Date\(\)|\bperformance\b|\bhrtime\b|\bset(Timeout|Interval|Immediate)\b|\bMath\.random\b|\brandom(UUID|Bytes|Int)\b|'node:timers/
     expect(
@@ -84,15 +84,15 @@ describe('the repository', () => {
     ).to.deep.equal([])
   })
 
-  it('does nothing and keeps nothing on import: no module-level let', () => {
+  it('has no side effects or mutable state at module level, such as a top-level let', () => {
     expect(linesWith(/^(export )?(let|var) /)).to.deep.equal([])
   })
 
-  it('imports nothing but types of node:http: src/base/http/http.ts says why', () => {
+  it('imports only types from node:http (src/base/http/http.ts explains why)', () => {
     expect(linesWith(/^import (?!type ).*'node:http'$/)).to.deep.equal([])
   })
 
-  it('touches private parts of Node only in src/base/node-internals', () => {
+  it('uses private Node APIs only in src/base/node-internals', () => {
     const isOutside = (path: string) => !path.startsWith('src/base/node-internals/')
     // Keys of declarative files and names in Lua begin with an underscore, too.
     const hasOwnUnderscores = (path: string) => /^src\/(admin\/declarative|plugins\/lua)\//.test(path)
@@ -106,7 +106,7 @@ describe('the repository', () => {
     expect(otherAccess.flatMap((pattern) => linesWith(pattern, isOutside))).to.deep.equal([])
   })
 
-  it('names a test for each file of src/base/node-internals in its DESIGN.md', () => {
+  it('cites a test for each file of src/base/node-internals in its DESIGN.md', () => {
     const folder = 'src/base/node-internals'
     const page = read(`${folder}/DESIGN.md`)
     const listed = [...page.matchAll(/^\| `([\w-]+\.ts)` \|.*\.test\.ts`/gm)].map(([, file]) => file)
@@ -114,7 +114,7 @@ describe('the repository', () => {
     expect(missingTests(page.slice(page.indexOf('| File |')))).to.deep.equal([])
   })
 
-  it('lists each file that parses the JSON of others without a reservation in src/base/parsing/DESIGN.md', () => {
+  it('lists each file that parses untrusted JSON without reserving memory in src/base/parsing/DESIGN.md', () => {
     const parser = /\b(?:JSON\.parse|tryParse(?:Json|Exact|Object))\(|\)\.(?:json|formData)\(\)/
     const getsBodies = (path: string) => /^src\/(?:plugins|proxy|kong08|admin\/(?:server|kong3))\//.test(path)
     const reserving = new Set(linesWith(/\breserveToParse\(/).map((line) => line.split(':')[0]))
@@ -126,7 +126,7 @@ describe('the repository', () => {
     expect([...new Set(found)].sort()).to.deep.equal([...new Set(listed)].sort())
   })
 
-  it('has no barrels: every name is imported from where it is made', () => {
+  it('has no barrel files: every name is imported from the file that declares it', () => {
     const reexports = /^export (\*|(type )?\{[^}]*\}) from /
     expect(linesWith(reexports, (path) => path !== 'src/index.ts')).to.deep.equal([])
   })
@@ -142,7 +142,7 @@ describe('the repository', () => {
     expect(wrong).to.deep.equal([])
   })
 
-  it('creates no index of the log in a migration: migrations/log-indexes.ts says why', () => {
+  it('creates no index on the event log in a migration (migrations/log-indexes.ts explains why)', () => {
     const build =
       /\bindex\b[^`;]*?\bon\s+(only\s+)?"?events\b|\.on\('events'\)|alter table "?events\b[^`;]*\b(unique|primary key|exclude)\b/i
     const allowed = ['migrations/datastore/0003_history.ts', 'migrations/log-indexes.ts']
@@ -152,7 +152,7 @@ describe('the repository', () => {
     expect(wrong.map(({ path }) => path)).to.deep.equal([])
   })
 
-  it('leaves nothing to do later in a comment', () => {
+  it('has no to-do comments', () => {
     expect(linesWith(/\b(TODO|FIXME|XXX)\b/, () => true, 'with comments')).to.deep.equal([])
   })
 
@@ -163,11 +163,11 @@ describe('the repository', () => {
     expect(commentLinesWith(isTooLong)).to.deep.equal([])
   })
 
-  it('starts a line with each tag of a docstring', () => {
+  it('puts each docstring tag at the start of a line', () => {
     expect(commentLinesWith((line) => /[^*\s] +@(param|returns|throws)\b/.test(line))).to.deep.equal([])
   })
 
-  it('spreads no literal', () => {
+  it('never spreads an object or array literal', () => {
     expect(linesWithSpreadLiterals('f({ ...{ a: [1] }, b })\nf(...[a].map(g))\nf([...[a]])')).to.deep.equal([
       1, 3,
     ])
@@ -177,7 +177,7 @@ describe('the repository', () => {
     expect(found).to.deep.equal([])
   })
 
-  it('has nothing at its top but what is on this list', () => {
+  it('has only the allowed files and folders in its root', () => {
     const ignored = ['.git', 'node_modules', 'dist']
     const found = readdirSync(root).filter((name) => !ignored.includes(name) && !/\.(log|tgz)$/.test(name))
     expect(found.sort()).to.deep.equal(
@@ -212,7 +212,7 @@ describe('the repository', () => {
     const explained = cells
       .flatMap(([, cell = '']) => cell.replaceAll('`', '').split(', '))
       .concat(selfExplainingCodes)
-    // A code that is put together, `upstream-${kind}`, is held against its beginning.
+    // A code that is built from a template, `upstream-${kind}`, is matched by its prefix.
     const raised = sources.flatMap(({ text }) =>
       [
         ...withoutComments(text).matchAll(/\b(?:super|new TroopError)\(\s*['`]([a-z][a-z0-9-]*)(['`]|\$\{)/g),
@@ -228,10 +228,10 @@ describe('the repository', () => {
     })
   })
 
-  it('quotes in the tables of docs/reference/errors.md only texts that the code has', () => {
+  it('quotes in the tables of docs/reference/errors.md only messages that exist in the code', () => {
     const page = read('docs/reference/errors.md')
     const texts = sources.map(({ text }) => text.replaceAll("\\'", "'")).join('\n')
-    // A quote has a blank; `<…>` and numbers stand for values.
+    // A quote contains a space; `<…>` and numbers stand for values.
     const quotes = [...page.matchAll(/^\| (?:\d{3} )?(`[^|]* [^|]*`)[^|]* \|/gm)].flatMap(([, cell = '']) =>
       cell.split('`').filter((part, i) => i % 2 === 1 && part.includes(' ')),
     )
@@ -250,7 +250,7 @@ describe('the repository', () => {
     expect(missing.map(([name]) => name)).to.deep.equal([])
   })
 
-  it('explains every plugin and its fields, where `npm run docs` leaves the text of new ones empty', () => {
+  it('explains every plugin and its fields, including new ones whose text `npm run docs` leaves empty', () => {
     const overview = read('docs/reference/plugins.md')
     const incomplete = gatewayPlugins.filter(({ name }) => {
       const page = read(`docs/reference/${pluginLink(name).split('#')[0]}`)
@@ -261,7 +261,7 @@ describe('the repository', () => {
     expect(overview).to.not.include('|  |')
   })
 
-  it('names each public member of the plugin interface in docs/reference/writing-plugins.md, in a chapter that names its type', () => {
+  it('documents each public member of the plugin interface in docs/reference/writing-plugins.md, in a chapter that mentions its type', () => {
     const members = publicMembers()
     expect(members.get('Plugin')).to.include('priority').and.not.include('isLua')
     const remedy = 'explain these members, or move them to src/plugins/api/shipped.ts'
@@ -296,7 +296,7 @@ describe('the repository', () => {
     expect(leaving.map(({ label }) => label)).to.deep.equal([])
   })
 
-  it('links to docs/internals and docs/archive from no page of the package, which lacks these folders', () => {
+  it('never links from a packaged page to docs/internals or docs/archive, which are not in the package', () => {
     const links = pages()
       .filter((page) => !/^(docs\/internals|src|test)\//.test(page))
       .flatMap(linksOf)
@@ -305,13 +305,13 @@ describe('the repository', () => {
   })
 
   for (const { path, make } of generatedPages) {
-    it(`has an up-to-date ${path} (npm run docs makes it)`, () => {
+    it(`has an up-to-date ${path} (npm run docs generates it)`, () => {
       expect(read(path) === make(), 'as generated now').to.equal(true)
     })
   }
 })
 
-/** `from → to: fault` of every import that breaks a rule. */
+/** Returns `from → to: problem` for every import that breaks a rule. */
 function wrongImports(validate: ImportRule): string[] {
   return sources.flatMap(({ path, imports }) =>
     imports.flatMap((imported) => {
@@ -336,7 +336,7 @@ function missingTests(page: string): string[] {
   return wrong.map(([cited]) => cited)
 }
 
-/** E.g. `3 lines: a 2, b 1`, the largest first. */
+/** Formats line counts, e.g. `3 lines: a 2, b 1`, the largest first. */
 function linesByFolder(all: readonly Source[]): string {
   const sums = new Map<string, number>()
   for (const { path, text } of all)
@@ -346,7 +346,7 @@ function linesByFolder(all: readonly Source[]): string {
   return `${total} lines: ${sorted.map(([folder, lines]) => `${folder} ${lines}`).join(', ')}`
 }
 
-/** Each cycle once, as the files on it; found depth first. */
+/** Returns each import cycle once, as the list of its files. Uses a depth-first search. */
 function cycles(all: readonly Source[]): string[] {
   const importsOf = new Map(all.map(({ path, imports }) => [path, imports.map((one) => one.path)]))
   const found: string[] = []
@@ -408,7 +408,7 @@ function anchors(page: string): string[] {
   )
 }
 
-/** `path:line: text` of every line that matches. */
+/** Returns `path:line: text` for every line that matches. */
 function linesWith(
   pattern: RegExp,
   where: (path: string) => boolean = () => true,
@@ -425,7 +425,7 @@ function linesWith(
     )
 }
 
-/** `path:line` of every line that has only a comment, and that `isWrong` accepts. */
+/** Returns `path:line` for every line that has only a comment, and that `isWrong` accepts. */
 function commentLinesWith(isWrong: (line: string) => boolean): string[] {
   return allCode.flatMap(({ path, text }) =>
     text

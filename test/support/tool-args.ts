@@ -16,17 +16,17 @@ export function toolArgs<T extends ParseArgsConfig>(
   try {
     return parseArgs(config)
   } catch (error) {
-    return misused(usage, (error as Error).message)
+    return exitWithUsage(usage, (error as Error).message)
   }
 }
 
-/** Parses a number from 0. */
+/** Parses a number that is 0 or greater. */
 export function numberOf(usage: string, option: string, text: string): number {
   if (/^\d+(?:\.\d+)?$/.test(text)) return Number(text)
-  return misused(usage, `--${option}: expected a number, got ${JSON.stringify(text)}`)
+  return exitWithUsage(usage, `--${option}: expected a number, got ${JSON.stringify(text)}`)
 }
 
-export function misused(usage: string, why: string): never {
+export function exitWithUsage(usage: string, why: string): never {
   process.stderr.write(`${why}\nusage: ${usage}\n`)
   process.exit(2)
 }

@@ -55,13 +55,13 @@ export async function childrenOf(pid: number): Promise<number[]> {
 }
 
 /** User and system time of a process and of its children, whether these run or have ended. */
-export async function familyCpuMs(pid: number): Promise<number> {
+export async function processTreeCpuMs(pid: number): Promise<number> {
   const family = [pid, ...(await childrenOf(pid))]
   const running = await Promise.all(family.map((member) => threadsCpuMs(member).catch(() => 0)))
   return running.reduce((sum, ms) => sum + ms, await childrenCpuMs(pid))
 }
 
-/** The fields follow the program's name, which is in parentheses and may contain blanks. */
+/** The fields follow the program's name, which is in parentheses and may contain spaces. */
 async function statOf(pid: number): Promise<string[]> {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8')
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')

@@ -2,9 +2,9 @@ import { EventEmitter, once } from 'node:events'
 import { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
-import { askUntil, eventually, inTime, nextEvent, runningNodes, until } from './wait.ts'
+import { eventually, inTime, nextEvent, retryUntil, runningNodes, until } from './wait.ts'
 
-describe('a wait', () => {
+describe('the wait helpers of the tests', () => {
   /** Starts a wait with a limit of 10 ms, and resolves with its error. The test keeps its own timeout. */
   function failureOf(context: Mocha.Context, wait: () => Promise<unknown>): Promise<Error> {
     const timeoutMs = context.timeout()
@@ -17,10 +17,10 @@ describe('a wait', () => {
     )
   }
 
-  it('ends with the first result that is accepted', async () => {
+  it('resolve with the first accepted result', async () => {
     let count = 0
     expect(
-      await askUntil(
+      await retryUntil(
         async () => ++count,
         (result) => result > 1,
       ),
@@ -29,15 +29,15 @@ describe('a wait', () => {
     expect(count).to.equal(4)
   })
 
-  it('fails after a third of the timeout, with its condition and its caller', async function () {
+  it('fail after a third of the test timeout, and report the condition and the caller', async function () {
     const { message, stack } = await failureOf(this, () => until(() => 'a'.includes('b')))
     expect(message).to.include("Waited 10 ms for () => 'a'.includes('b')\nLast seen: false")
     expect(stack).to.include(message).and.include('wait.test.ts')
   })
 
-  it('shows the last result or assertion', async function () {
+  it('report the last result or failed assertion on a timeout', async function () {
     const asked = await failureOf(this, () =>
-      askUntil(
+      retryUntil(
         () => ({ status: 500 + 3 }),
         () => false,
       ),
@@ -47,7 +47,7 @@ describe('a wait', () => {
     expect(expected.message).to.include('Last seen: expected 1 to equal 2')
   })
 
-  it('shows the last lines of the running nodes', async function () {
+  it('report the last output lines of the running nodes on a timeout', async function () {
     const node = { pid: 7, output: `old\n${'new\n'.repeat(15)}` }
     runningNodes.add(node)
     const { message } = await failureOf(this, () => until(() => false))
@@ -55,18 +55,18 @@ describe('a wait', () => {
     expect(message).to.include('Node with pid 7:\nnew\n')
   })
 
-  it('fails if its condition hangs', async function () {
+  it('time out if the condition hangs', async function () {
     const { message } = await failureOf(this, () => until(() => new Promise(() => {})))
     expect(message).to.include('Last seen: no result\nThe latest check has not returned.')
   })
 
-  it('names the event that has not come, and the state of its emitter', async function () {
+  it('report the missing event and the state of its emitter on a timeout', async function () {
     const { message, stack } = await failureOf(this, () => nextEvent(new Socket().destroy(), 'data'))
     expect(message).to.match(/^Waited 10 ms for the event 'data' of Socket\nLast seen: .*destroyed: true/s)
     expect(stack).to.include('wait.test.ts')
   })
 
-  it('checks no more after its limit', async function () {
+  it('stop checking after the time limit', async function () {
     let checks = 0
     const due = Promise.withResolvers<void>()
     await failureOf(this, () => until(() => ++checks > 1, { pause: () => due.promise }))
@@ -75,12 +75,12 @@ describe('a wait', () => {
     expect(checks).to.equal(1)
   })
 
-  it('passes on the errors that it does not wait out', async function () {
+  it('rethrow unexpected errors instead of retrying', async function () {
     expect(await failureOf(this, () => eventually(() => JSON.parse('{')))).to.be.instanceOf(SyntaxError)
     expect(await failureOf(this, () => until(() => expect.fail('no')))).to.have.property('message', 'no')
   })
 
-  it('misses no event that directly follows a check', async () => {
+  it('do not miss an event that directly follows a check', async () => {
     const events = new EventEmitter()
     let checks = 0
     const waiting = until(() => ++checks > 1, { pause: () => once(events, 'change') })
@@ -88,12 +88,12 @@ describe('a wait', () => {
     await waiting
   })
 
-  describe('that is open at the end of its test', () => {
+  describe('when the test ends during a wait', () => {
     const due = Promise.withResolvers<void>()
     const steps: string[] = []
     let limited: Promise<string>
 
-    it('neither checks again nor settles, unless it only limits a promise', () => {
+    it('neither check again nor settle, except for a wait that only puts a time limit on a promise', () => {
       limited = inTime(
         due.promise.then(() => 'done'),
         'the hook',

@@ -1,11 +1,11 @@
-// Waits for conditions and events. Each wait has a limit, says what it saw when it fails, and ends with its
-// test.
+// Waits for conditions and events. Each wait has a time limit, reports the last result when it fails, and
+// ends with its test.
 import { type EventEmitter, once } from 'node:events'
 import { inspect } from 'node:util'
 import { systemClock } from '../../src/base/clock.ts'
 
 export interface WaitOptions {
-  /** Says in a failure what was awaited. Default: the source text of the condition. */
+  /** Describes the awaited condition in the failure message. Default: the source text of the condition. */
   readonly claim?: string
   /** Resolves when the next check is due, for example at an event. Default: after 5 to 50 ms. */
   readonly pause?: () => Promise<unknown>
@@ -59,7 +59,7 @@ export async function until(
   condition: () => boolean | Promise<boolean>,
   options?: WaitOptions,
 ): Promise<void> {
-  await askUntil(condition, Boolean, { claim: String(condition), ...options })
+  await retryUntil(condition, Boolean, { claim: String(condition), ...options })
 }
 
 /** Waits until the expectations in `check` hold. Any other error ends the wait at once. */
@@ -82,10 +82,10 @@ export async function eventually(check: () => unknown): Promise<void> {
  * Repeats a request, and returns the first result that `isFinal` accepts. If it is abandoned, it never
  * settles, because a rejection that nobody awaits would fail a later test.
  */
-export function askUntil<T>(
+export function retryUntil<T>(
   ask: () => T | Promise<T>,
   isFinal: (result: T) => boolean,
-  { claim = `${ask}, until ${isFinal}`, pause = growingPause(), seen }: WaitOptions = {},
+  { claim: description = `${ask}, until ${isFinal}`, pause = growingPause(), seen }: WaitOptions = {},
 ): Promise<T> {
   let last: { result: T } | undefined
   let isAsking = false
@@ -107,7 +107,7 @@ export function askUntil<T>(
   const wait = new AbortController()
   const describe = () => {
     const result = seen?.() ?? (last ? inspect(last.result, { depth: 4 }) : 'no result')
-    return `${claim}\nLast seen: ${result}${isAsking ? '\nThe latest check has not returned.' : ''}`
+    return `${description}\nLast seen: ${result}${isAsking ? '\nThe latest check has not returned.' : ''}`
   }
   return Promise.race([expiryOf(wait, describe), repeat(wait.signal)]).finally(() => {
     const isAbandoned = wait.signal.aborted
@@ -129,9 +129,9 @@ export function nextEvent(emitter: EventEmitter | EventTarget, name: string): Re
 }
 
 /** Gives `promise` a limit. If the wait is abandoned, only the limit ends. */
-export function inTime<T>(promise: Promise<T>, claim: string, seen?: () => string): Promise<T> {
+export function inTime<T>(promise: Promise<T>, description: string, seen?: () => string): Promise<T> {
   const wait = new AbortController()
-  const describe = () => (seen ? `${claim}\nLast seen: ${seen()}` : claim)
+  const describe = () => (seen ? `${description}\nLast seen: ${seen()}` : description)
   return Promise.race([promise, expiryOf(wait, describe)]).finally(() => wait.abort())
 }
 
@@ -142,7 +142,7 @@ export function lastLines(output: string): string {
 /** Rejects at the limit, unless `wait` is aborted before. The end of the test aborts it. */
 function expiryOf(wait: AbortController, describe: () => string): Promise<never> {
   const limitMs = Math.ceil((runner?.currentRunnable?.timeout() ?? 0) * timeoutShare) || defaultLimitMs
-  // The stack of an error that is made in the timer lacks the caller.
+  // The stack of an error that is created in the timer lacks the caller.
   const caller = new Error()
   const expiry = Promise.withResolvers<never>()
   const timer = systemClock.after(limitMs, () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
-import { familyCpuMs, usageOf } from '../../support/usage.ts'
+import { processTreeCpuMs, usageOf } from '../../support/usage.ts'
 import { install } from '../container/installation.ts'
 import { type EmptyPostgres, startEmptyPostgres } from '../everyday/empty-postgres.ts'
 import { migrateKong, startKong } from '../everyday/kong-node.ts'
@@ -111,7 +111,10 @@ function gatewayOf({ pid, proxy }: Pick<NodeProcess, 'pid' | 'proxy'>, postgres:
     pid,
     port: Number(new URL(proxy).port),
     // Unlike `threadsCpuMs`, `usageOf` includes threads that have ended.
-    cpu: async () => ({ nodeMs: (await usageOf(pid)).cpuMs, postgresMs: await familyCpuMs(postgres.pid) }),
+    cpu: async () => ({
+      nodeMs: (await usageOf(pid)).cpuMs,
+      postgresMs: await processTreeCpuMs(postgres.pid),
+    }),
   }
 }
 

@@ -3,8 +3,8 @@ import { hash } from 'node:crypto'
 import type pg from 'pg'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
+import { insertWithoutEvents } from '../../support/datastore/insert-without-events.ts'
 import { type Columns, idIn, insertNumbered } from '../../support/datastore/numbered-rows.ts'
-import { pastTheLog } from '../../support/datastore/past-the-log.ts'
 import { signedToken } from '../../support/plugins/token.ts'
 
 export type Auth = 'key-auth' | 'jwt' | 'oauth2'
@@ -76,7 +76,7 @@ export async function addCallers(
     const columns = { id: idIn(name), ...own }
     const table = `gateway_${name}`
     if (schema === 'kong') await pool.query(insertNumbered(name, inKong(columns), count))
-    else await pastTheLog(pool, table, () => pool.query(insertNumbered(table, columns, count)))
+    else await insertWithoutEvents(pool, table, () => pool.query(insertNumbered(table, columns, count)))
   }
   // Postgres would otherwise do both during the measurement.
   await pool.query('vacuum analyze')

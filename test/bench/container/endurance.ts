@@ -3,7 +3,7 @@ import { Agent, createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { systemClock } from '../../../src/base/clock.ts'
-import { pastTheLog } from '../../support/datastore/past-the-log.ts'
+import { insertWithoutEvents } from '../../support/datastore/insert-without-events.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { markdownTable } from '../../support/measure.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
@@ -126,7 +126,7 @@ async function startAsImage(
 }
 
 function addKeys(database: TestDatabase): Promise<void> {
-  return pastTheLog(database, 'gateway_keyauth_credentials', () =>
+  return insertWithoutEvents(database, 'gateway_keyauth_credentials', () =>
     database.query(
       `insert into gateway_keyauth_credentials (consumer, key) select id, 'key-' || username from gateway_consumers`,
     ),

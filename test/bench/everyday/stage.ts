@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '../../support/network/free-port.ts'
-import { Nginx, type NginxPlace } from '../../support/programs/nginx.ts'
+import { Nginx, type NginxLocation } from '../../support/programs/nginx.ts'
 import type { Cores } from './cores.ts'
 import { createEventUpstream } from './event-upstream.ts'
 import { type CertificateFiles, end, startProgram, writeCertificate } from './programs.ts'
@@ -66,7 +66,7 @@ export async function temporaryDirectory(releases: AsyncDisposableStack): Promis
   return dir
 }
 
-function answering({ port, files }: NginxPlace): string {
+function answering({ port, files }: NginxLocation): string {
   return `keepalive_requests 1000000000;
     server {
       listen 127.0.0.1:${port};

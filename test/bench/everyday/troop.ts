@@ -1,7 +1,7 @@
 // A node with a route for each kind of traffic.
 import { join } from 'node:path'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { pastTheLog } from '../../support/datastore/past-the-log.ts'
+import { insertWithoutEvents } from '../../support/datastore/insert-without-events.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { type Launch, NodeProcess } from '../../support/node/node-process.ts'
 import { callers, publicKey } from './callers.ts'
@@ -91,10 +91,10 @@ export function logOf(node: LoggingNode): string {
 
 /** The Admin API would take minutes for them. */
 async function addCallers(database: TestDatabase): Promise<void> {
-  await pastTheLog(database, 'gateway_consumers', () =>
+  await insertWithoutEvents(database, 'gateway_consumers', () =>
     database.query('insert into gateway_consumers (username) select unnest($1::text[])', [callers]),
   )
-  await pastTheLog(database, 'gateway_jwt_secrets', () =>
+  await insertWithoutEvents(database, 'gateway_jwt_secrets', () =>
     database.query(
       `insert into gateway_jwt_secrets (consumer, key, secret, algorithm, rsa_public_key)
        select id, username, md5(username), 'RS256', $1 from gateway_consumers`,

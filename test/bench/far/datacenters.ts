@@ -4,7 +4,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
 
 const roundTripMs = 80
 
@@ -64,12 +64,12 @@ export class Datacenters {
   }
 }
 
-export function apply(node: NodeProcess, file: JsonObject): Promise<Answer> {
+export function apply(node: NodeProcess, file: JsonObject): Promise<TestResponse> {
   const text = stringify({ _format_version: '3.0', ...file })
   return succeeds(node.askGateway('POST', '/config/apply', { files: [{ name: 'kong.yml', text }] }))
 }
 
-export async function succeeds(asked: Promise<Answer>): Promise<Answer> {
+export async function succeeds(asked: Promise<TestResponse>): Promise<TestResponse> {
   const answer = await asked
   if (answer.status >= 300) throw new Error(`answered with ${answer.status}: ${answer.text}`)
   return answer

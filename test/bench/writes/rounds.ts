@@ -1,7 +1,7 @@
 // Measures one load. The clusters take turns, so that a slow moment of the machine hits all of them.
 import { systemClock } from '../../../src/base/clock.ts'
 import { mean } from '../../support/measure.ts'
-import { childrenCpuMs, familyCpuMs, threadsCpuMs } from '../../support/usage.ts'
+import { childrenCpuMs, processTreeCpuMs, threadsCpuMs } from '../../support/usage.ts'
 import type { Cluster } from './clusters.ts'
 import { type Counts, countWork } from './counts.ts'
 import type { Load, Writers } from './load.ts'
@@ -115,9 +115,9 @@ async function settle(cluster: Cluster): Promise<number[]> {
 async function serversCpuMs({ nodes, postgres }: Cluster): Promise<number[]> {
   const [first, ...others] = nodes
   // Only the first node gets files, which it reads in a child process.
-  const firstMs = await familyCpuMs(first.pid)
+  const firstMs = await processTreeCpuMs(first.pid)
   const othersMs = await Promise.all(others.map(({ pid }) => threadsCpuMs(pid)))
-  return [firstMs, mean(othersMs), await familyCpuMs(postgres.pid)]
+  return [firstMs, mean(othersMs), await processTreeCpuMs(postgres.pid)]
 }
 
 /** The clients are this process and the commands that it has run. */

@@ -8,7 +8,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type NodeProcess, patientPostgres } from '../../support/node/node-process.ts'
-import { untilWhole } from '../../support/node/recovery.ts'
+import { untilAllNodesCounted } from '../../support/node/recovery.ts'
 import type { User } from '../../support/programs/keycloak-realm.ts'
 import { eventually } from '../../support/wait.ts'
 import { ManualPage } from './manual-page.ts'
@@ -68,7 +68,7 @@ export function adminSignInSuite(stageOf: () => Stage): void {
 
     beforeEach(async () => {
       toKeycloak.onRequest = toPostgres.onRequest = () => {}
-      await untilWhole(nodes, bearer(emergencyToken))
+      await untilAllNodesCounted(nodes, bearer(emergencyToken))
       await stage.browser.reset()
     })
 
@@ -221,7 +221,7 @@ export function adminSignInSuite(stageOf: () => Stage): void {
       for (const valid of [token, emergencyToken])
         expect((await askEach(valid, '/services')).map(({ status }) => status)).deep.equal([200, 200, 200])
       toPostgres.onRequest = () => {}
-      await untilWhole(nodes, bearer(emergencyToken))
+      await untilAllNodesCounted(nodes, bearer(emergencyToken))
       // Keycloak still knows the browser, and asks for no password.
       await press('Sign in with OpenID Connect')
       await shows('Sign out')

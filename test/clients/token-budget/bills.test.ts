@@ -156,7 +156,7 @@ describe("token budgets beside the provider's bill", () => {
     async outage(policy: string) {
       await (policy === 'redis' ? redisLink.isolate() : postgres.stop())
       await setTimeout(2500)
-      await (policy === 'redis' ? redisLink.mend() : postgres.start())
+      await (policy === 'redis' ? redisLink.reconnect() : postgres.start())
     },
   }
 

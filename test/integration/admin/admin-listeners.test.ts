@@ -15,9 +15,9 @@ import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
+import { plainListener } from '../../support/permissive-options.ts'
 import { textHeader } from '../../support/proxy/proxy-headers.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
-import { plainListener } from '../../support/unguarded.ts'
 import { nextEvent } from '../../support/wait.ts'
 
 describe('Admin APIs of a node', () => {

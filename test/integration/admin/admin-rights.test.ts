@@ -21,8 +21,8 @@ import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { noActivity, standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { roomForJobs } from '../../support/node/job-memory.ts'
-import { plainDatabase } from '../../support/unguarded.ts'
+import { ampleJobMemory } from '../../support/node/job-memory.ts'
+import { plainDatabase } from '../../support/permissive-options.ts'
 import { eventually, nextEvent } from '../../support/wait.ts'
 
 describe('rights at the Admin API', () => {
@@ -162,7 +162,7 @@ describe('rights at the Admin API', () => {
         apiTimeouts,
         workingDir: '.',
       }
-      const children = new ConfigurationProcesses(() => setup, abilities, roomForJobs())
+      const children = new ConfigurationProcesses(() => setup, abilities, ampleJobMemory())
       void children.run(() => new Promise(() => {}), true)
       expect(await children.run(async () => 'done').finally(() => children.stop())).to.equal('done')
     })

@@ -26,7 +26,7 @@ import { CopyNode } from '../../support/catalog/copy-node.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
 import { markedFile } from '../../support/model/marked-secrets.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 
 const requestOf = (text: string) => configurationRequest.parse({ files: [{ name: 'gateway.yml', text }] })
 const reasonOf = (work: Promise<unknown>) => work.then(() => 'no error', describeError)

@@ -17,7 +17,7 @@ import { RecordingProjection } from '../../support/catalog/projection.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { insertRow, removeRow, updateRow } from '../../support/datastore/single-writes.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 
 const limitMs = 10_000
 

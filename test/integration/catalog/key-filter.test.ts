@@ -14,7 +14,7 @@ import { consumer } from '../../../src/model/tables/consumer.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { insertRow } from '../../support/datastore/single-writes.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 import { until } from '../../support/wait.ts'
 
 const byKey = keyauthCredential.lookups[0]

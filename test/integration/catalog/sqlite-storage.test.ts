@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { StoredCopy } from '../../../src/catalog/local-copy/copy-storage.ts'
 import { SqliteStorage } from '../../../src/catalog/local-copy/sqlite-storage.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 
 describe('the storage of the local copy', () => {
   let folder: string

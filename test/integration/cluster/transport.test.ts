@@ -24,7 +24,7 @@ import {
 } from '../../support/cluster/transport-suite.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
-import { Twins, twinName } from '../../support/network/twins.ts'
+import { TwoAddressHost, twoAddressHostName } from '../../support/network/two-address-host.ts'
 import { root } from '../../support/sources.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
@@ -101,10 +101,10 @@ describe('TLS transport', () => {
 
   it('reaches the second address of a name if the first one hangs @slow', async () => {
     const b = await start('b')
-    const twins = await Twins.start(b.address.port)
+    const twins = await TwoAddressHost.start(b.address.port)
     releases.push(() => twins.stop())
     const a = await start('a')
-    const address = { host: twinName, port: twins.port }
+    const address = { host: twoAddressHostName, port: twins.port }
     await Promise.all([thrown(a.transport.dial(address, 1000)), twins.hung])
     expect((await Promise.race([a.transport.dial(address, limitMs), twins.hungAgain])).name).to.equal('b')
   })

@@ -3,8 +3,8 @@ import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import { expect } from 'chai'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
-import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
-import { inEachLaneAndModel } from '../../support/proxy/lanes.ts'
+import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
+import { forEachParserPathAndModel } from '../../support/proxy/parser-paths.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
 
 /** Logs in a connection in three steps: 401, a challenge, the user's answer to it. */
@@ -24,7 +24,7 @@ function authenticate(scheme: string) {
   }
 }
 
-inEachLaneAndModel('connection-based logins', (lane, model) => {
+forEachParserPathAndModel('connection-based logins', (lane, model) => {
   let gateway: TestGateway
   let upstream: Upstream
   let agents: http.Agent[]
@@ -106,10 +106,10 @@ inEachLaneAndModel('connection-based logins', (lane, model) => {
   it('separates connection logins of HTTP/2 clients by their connection @slow', async () => {
     upstream.answer = authenticate('NTLM')
     const [anna, ben] = [await connectHttp2(gateway.tlsPort), await connectHttp2(gateway.tlsPort)]
-    for (const authorization of ['NTLM hello', 'NTLM user anna']) await askHttp2(anna, { authorization })
-    expect((await askHttp2(ben)).status).equal(401)
+    for (const authorization of ['NTLM hello', 'NTLM user anna']) await requestHttp2(anna, { authorization })
+    expect((await requestHttp2(ben)).status).equal(401)
     expect(await newClient()()).equal('401')
-    expect(await askHttp2(anna)).include({ status: 200, body: 'user anna' })
+    expect(await requestHttp2(anna)).include({ status: 200, body: 'user anna' })
     for (const client of [anna, ben]) client.close()
   })
 })

@@ -9,7 +9,7 @@ import { neededMigrations, ownModules } from '../../../src/datastore/postgres/mi
 import { approveDatastore, migrateDatastore } from '../../../src/node/host/datastore.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { parts } from '../../support/event-log/log.ts'
-import { plainDatabase } from '../../support/unguarded.ts'
+import { plainDatabase } from '../../support/permissive-options.ts'
 import { until } from '../../support/wait.ts'
 
 describe('the gate of the datastore', () => {

@@ -32,7 +32,7 @@ import { openWithKeys } from '../../support/datastore/keyring-variants.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
 import { testKey } from '../../support/node/keyring.ts'
-import { askUntil } from '../../support/wait.ts'
+import { retryUntil } from '../../support/wait.ts'
 
 const [first, second] = [testKey('first'), testKey('second')]
 const keys = storedEntities.find(({ name }) => name === 'gateway_keyauth_credentials') as Table
@@ -51,7 +51,7 @@ describe('a store with a keyring', () => {
     store.write('test', (rows) => rows.insert(gatewayTables.consumers, { username }))
   const activeKey = async () => (await readKeyring(database)).active
   const untilWaiting = (count: number, event = 'advisory') =>
-    askUntil(
+    retryUntil(
       () =>
         test.query(
           `select from pg_stat_activity where datname = current_database() and wait_event = '${event}'`,

@@ -27,7 +27,7 @@ import { configurationRequest } from '../../../src/reports/configuration-change.
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 
 const badges = definePlugin({
   name: 'badges',

@@ -18,7 +18,7 @@ import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
-import { roomForJobs } from '../../support/node/job-memory.ts'
+import { ampleJobMemory } from '../../support/node/job-memory.ts'
 import { eventually } from '../../support/wait.ts'
 
 /** Its comment makes the file large enough for a process of its own. */
@@ -68,7 +68,7 @@ describe('a scarce datastore @slow', () => {
         workingDir: '.',
       }),
       abilities,
-      roomForJobs(),
+      ampleJobMemory(),
     )
     return resources.adopt(processes, () => processes.stop())
   }

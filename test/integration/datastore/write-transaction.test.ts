@@ -14,7 +14,7 @@ import { gatewayTables } from '../../../src/model/stored.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
-import { plainDatabase } from '../../support/unguarded.ts'
+import { plainDatabase } from '../../support/permissive-options.ts'
 import { until } from '../../support/wait.ts'
 
 describe('a write transaction @slow', () => {

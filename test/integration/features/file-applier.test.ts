@@ -20,7 +20,7 @@ import { gatewayTables } from '../../../src/model/stored.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
-import { askUntil, until } from '../../support/wait.ts'
+import { retryUntil, until } from '../../support/wait.ts'
 
 const { services } = gatewayTables
 /** The intervals of a second pass quickly. */
@@ -47,7 +47,7 @@ class RecordingLogger implements Logger {
   /** Waits for the next line that begins so, and forgets those before it. */
   async next(start: string): Promise<LogFields> {
     const find = () => this.lines.findIndex(([sentence]) => sentence.startsWith(start))
-    const index = await askUntil(find, (found) => found >= 0, {
+    const index = await retryUntil(find, (found) => found >= 0, {
       claim: `the line "${start}"`,
       pause: () => this.#added.promise,
       seen: () => JSON.stringify(this.lines),

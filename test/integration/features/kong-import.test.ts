@@ -23,7 +23,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { countImports, type KongVersion, kongDatabase } from '../../support/node/kong-database.ts'
 import { fillKong, insertKongRows, kongConfigs, kongId } from '../../support/node/kong-rows.ts'
-import { plainDatabase } from '../../support/unguarded.ts'
+import { plainDatabase } from '../../support/permissive-options.ts'
 
 const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
 const config = { 'proxy.upstream_verify': true, vault_env_prefix: '' }

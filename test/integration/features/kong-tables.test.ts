@@ -15,7 +15,7 @@ import { migrateDatastore } from '../../../src/node/host/datastore.ts'
 import type { Config } from '../../../src/settings/config.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { testKey } from '../../support/node/keyring.ts'
-import { plainDatabase } from '../../support/unguarded.ts'
+import { plainDatabase } from '../../support/permissive-options.ts'
 import { eventually } from '../../support/wait.ts'
 
 const services = { clock: systemClock, random: systemRandom, logger: silentLogger }

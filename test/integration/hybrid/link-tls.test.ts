@@ -22,8 +22,8 @@ import { captureLines } from '../../../src/testing/captured-lines.ts'
 import { seededRandom } from '../../simulation/chance.ts'
 import { ForwardProxy } from '../../support/network/forward-proxy.ts'
 import { freePort } from '../../support/network/free-port.ts'
-import { type Issued, Issuing, isAuthority } from '../../support/network/issuing.ts'
-import { Twins, twinName } from '../../support/network/twins.ts'
+import { type Issued, isAuthority, OpensslIssuer } from '../../support/network/issuing.ts'
+import { TwoAddressHost, twoAddressHostName } from '../../support/network/two-address-host.ts'
 import { sharedPair } from '../../support/node/planes.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { eventually, nextEvent } from '../../support/wait.ts'
@@ -127,9 +127,12 @@ describe('the TLS of a link', () => {
   describe('with a shared certificate', () => {
     it('reaches the second address of a name after a dial to the first one was given up', async () => {
       const files = shared()
-      const twins = resources.use('twins', await Twins.start((await controlPlane(files)).address.port))
+      const twins = resources.use(
+        'twins',
+        await TwoAddressHost.start((await controlPlane(files)).address.port),
+      )
       const { dial, dialer } = await dataPlane(files)
-      const address = { host: twinName, port: twins.port }
+      const address = { host: twoAddressHostName, port: twins.port }
       const first = dialer.connect(address, { onOpened() {}, onFailed() {} })
       await twins.hung
       first.abort()
@@ -296,7 +299,7 @@ describe('the TLS of a link', () => {
 
   describe('with an authority', () => {
     const named = { TROOP_CLUSTER_SERVER_NAME: 'hub.test' }
-    let issuing: Issuing
+    let issuing: OpensslIssuer
     let root: Issued
     let hubs: Files
     // OpenSSL tells authorities of the same name apart only by the identifiers of their keys.
@@ -315,7 +318,7 @@ describe('the TLS of a link', () => {
 
     before(function () {
       requireProgram(this, 'openssl')
-      issuing = new Issuing()
+      issuing = new OpensslIssuer()
       root = authority('Shop')
       hubs = leaf('hub.test')
     })

@@ -8,7 +8,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { signatureOf, signedByDate, signingHeader } from '../../support/plugins/signing.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
-import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { ask, type RawResponse } from '../../support/proxy/raw-http.ts'
 
 const unverifiable = 'HMAC signature cannot be verified'
@@ -121,7 +121,7 @@ describe('hmac-auth', () => {
     expect(seen(await send(headers, target)).url).equal('/caf%C3%A9?q=%C3%A9')
     expect((await send(headers, '/caf%C3%A9%3Fq=%C3%A9')).status).equal(403)
     const session = await connectHttp2(gateway.port, null)
-    const asked = askHttp2(session, { ...headers, ':authority': 'test', ':path': target })
+    const asked = requestHttp2(session, { ...headers, ':authority': 'test', ':path': target })
     expect((await asked.finally(() => session.destroy())).status).equal(200)
   })
 
@@ -166,7 +166,7 @@ describe('hmac-auth', () => {
         const line = sign(`date: ${date}\nGET /a HTTP/${version}`)
         const headers = { date, authorization: signingHeader('bobs', 'date request-line', line) }
         expect((await send(headers, '/a')).status, version).equal(200)
-        expect((await askHttp2(session, { ':path': '/a', ...headers })).status, version).equal(200)
+        expect((await requestHttp2(session, { ':path': '/a', ...headers })).status, version).equal(200)
         expect(told(await send(headers, '/b')), version).deep.equal(refused(mismatch))
       }
     } finally {

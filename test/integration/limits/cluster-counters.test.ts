@@ -25,11 +25,11 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
 import { batchesOf } from '../../support/limits/counters.ts'
-import { anApi, askFor, countingSuite, otherApi } from '../../support/limits/counting-suite.ts'
+import { anApi, countingSuite, countRequestFor, otherApi } from '../../support/limits/counting-suite.ts'
 import { freezeCountingTime } from '../../support/limits/counting-time.ts'
 import {
+  expectLowerBoundsApplied,
   expectPeriodAgreement,
-  expectRaising,
   expectWindowAgreement,
 } from '../../support/limits/store-agreement.ts'
 import { nextEvent, until } from '../../support/wait.ts'
@@ -88,7 +88,9 @@ describe('cluster counters on Postgres', () => {
       return [workerOf(agent), workerOf(agent)]
     })
     const tallies = await Promise.all(
-      Array.from({ length: 600 }, (_, i) => (workers[i % 6] as ClusterCounters).take(askFor({ year: 100 }))),
+      Array.from({ length: 600 }, (_, i) =>
+        (workers[i % 6] as ClusterCounters).take(countRequestFor({ year: 100 })),
+      ),
     )
     const places = tallies.filter(({ counted }) => counted).map(({ used }) => used.year)
     expect(places.sort((a, b) => a - b)).deep.equal(Array.from({ length: 100 }, (_, i) => i + 1))
@@ -114,11 +116,11 @@ describe('cluster counters on Postgres', () => {
   for (const shape of ['periods', 'sizes'] as const)
     it(`restores the counts of ${shape} from a floor, and counts each serial once`, () => {
       const count = postgresCounters(database)
-      return expectRaising(async (request) => (await count([request]))[0] as CountResult, shape)
+      return expectLowerBoundsApplied(async (request) => (await count([request]))[0] as CountResult, shape)
     })
 
   it('counts a request once if its repetition joins the same statement', async () => {
-    const counter = { ...askFor({}), limits: [null, null, null, null, null, 9] }
+    const counter = { ...countRequestFor({}), limits: [null, null, null, null, null, 9] }
     const serial = { sender: 'data plane', number: 1 }
     const results = await postgresCounters(database)([
       { ...counter, serial, wanted: 2, forced: 0 },
@@ -128,7 +130,7 @@ describe('cluster counters on Postgres', () => {
   })
 
   describe('the epoch', () => {
-    const read = { ...askFor({}), limits: [null, null, null, null, null, 9], wanted: 0, forced: 0 }
+    const read = { ...countRequestFor({}), limits: [null, null, null, null, null, 9], wanted: 0, forced: 0 }
     const epochOf = async (count: CountAll) => (await count([read]))[0]?.epoch
 
     it('stays for a new node, and after the counters were deleted', async () => {
@@ -180,12 +182,12 @@ describe('cluster counters on Postgres', () => {
 
   it('deletes expired markers', async () => {
     await test.query("insert into counter_markers values ('sender old', 1, now() - interval '1 second')")
-    await workerOf(agentOf()).take(askFor({ year: 1 }))
+    await workerOf(agentOf()).take(countRequestFor({ year: 1 }))
     expect(await test.query("select from counter_markers where name = 'sender old'")).length(0)
   })
 
   it('gives simultaneous, equal corrections the effect of one', async () => {
-    const ask = askFor({ month: 9000, year: 9000 })
+    const ask = countRequestFor({ month: 9000, year: 9000 })
     const workers = [workerOf(agentOf()), workerOf(agentOf()), workerOf(agentOf())]
     await workers[0]?.take({ ...ask, cost: 5000 })
     await Promise.all(
@@ -393,7 +395,10 @@ describe('cluster counters on Postgres', () => {
     const agent = agentOf()
     const workers = [workerOf(agent), workerOf(agent), workerOf(agent)]
     const tallies = (await Promise.all(
-      workers.flatMap((worker) => [worker.take(askFor({ year: 4 })), worker.take(askFor({ year: 4 }))]),
+      workers.flatMap((worker) => [
+        worker.take(countRequestFor({ year: 4 })),
+        worker.take(countRequestFor({ year: 4 })),
+      ]),
     )) as Tally[]
     expect(tallies.filter(({ counted }) => counted)).length(4)
   })
@@ -456,7 +461,7 @@ describe('cluster counters on Postgres', () => {
 
   function askOf(ask: Partial<CountRequest>): CountRequest {
     const limits = [null, null, null, null, null, 1_000_000]
-    const { table, api, identifier } = askFor({})
+    const { table, api, identifier } = countRequestFor({})
     return { table, api, identifier, limits, wanted: 1, forced: 0, ...ask }
   }
 

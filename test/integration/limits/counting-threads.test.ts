@@ -9,7 +9,7 @@ import {
   releaseLocks,
 } from '../../../src/limits/counters/local-counters.ts'
 import type { Ask, Tally } from '../../../src/plugins/api/host.ts'
-import { askFor } from '../../support/limits/counting-suite.ts'
+import { countRequestFor } from '../../support/limits/counting-suite.ts'
 import { nextEvent } from '../../support/wait.ts'
 import type { CountingTask } from './counting-worker.ts'
 
@@ -54,14 +54,14 @@ describe('local counters on several threads', () => {
     tallies.filter(({ counted }) => counted).sort((a, b) => a.used.year - b.used.year)
 
   it('grants exactly 100 of 1,000 concurrent requests on 4 threads', async () => {
-    const tallies = await race(4, askFor({ minute: 100 }), 250)
+    const tallies = await race(4, countRequestFor({ minute: 100 }), 250)
     expect(tallies).length(1000)
     const places = placesOf(tallies).map(({ used }) => used.year)
     expect(places).deep.equal(Array.from({ length: 100 }, (_, i) => i + 1))
   })
 
   it('counts every request once while windows change @slow', async () => {
-    const ask = askFor({ second: 500 }, { identifier: 'windows' })
+    const ask = countRequestFor({ second: 500 }, { identifier: 'windows' })
     const passed = placesOf(await race(4, ask, 10_000))
     expect(passed.length).greaterThan(500)
     for (const [i, { used }] of passed.entries()) {
@@ -75,7 +75,7 @@ describe('local counters on several threads', () => {
   })
 
   it('rejects a request while a hanging thread holds the lock, and recovers when that thread has ended @slow', async () => {
-    const ask = askFor({ year: 5 }, { identifier: 'hanging' })
+    const ask = countRequestFor({ year: 5 }, { identifier: 'hanging' })
     const own = new LocalCounters({ buffer, owner: 9, clock: systemClock, logger: silentLogger })
     expect(own.take(ask)).nested.property('used.year', 1)
     const hanging = spawn(ask, 1, { hangs: true })

@@ -14,7 +14,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
 import { batchesOf } from '../../support/limits/counters.ts'
-import { askFor } from '../../support/limits/counting-suite.ts'
+import { countRequestFor } from '../../support/limits/counting-suite.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { api, type Model, ModelSetup, route } from '../../support/proxy/models.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
@@ -71,7 +71,7 @@ describe('a request whose count times out in the wait for a connection', () => {
 
   /** A call's count is settled before the result of the next call comes. */
   async function stored() {
-    const probe = askFor({ year: 1 })
+    const probe = countRequestFor({ year: 1 })
     await until(() => Promise.resolve(cluster.read(probe)).then(Boolean, () => false))
     await cluster.stop()
     return (await test.query('select sum(used[6])::int as sum from ratelimiting_metrics'))[0]?.sum

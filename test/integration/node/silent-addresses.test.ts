@@ -14,7 +14,7 @@ import { Directory } from '../../../src/plugins/shipped/ldap-auth/directory.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { testDatabase } from '../../support/datastore/postgres.ts'
-import { Twins, twinName } from '../../support/network/twins.ts'
+import { TwoAddressHost, twoAddressHostName } from '../../support/network/two-address-host.ts'
 import { sharedPair } from '../../support/node/planes.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
@@ -28,10 +28,10 @@ describe('connections to a name whose first address hangs', () => {
   })
   afterEach(() => resources.release())
 
-  const twinsOf = async (port: number) => resources.use('twins', await Twins.start(port))
+  const twinsOf = async (port: number) => resources.use('twins', await TwoAddressHost.start(port))
 
   /** Lets the first attempt time out, and returns the result of the second. */
-  async function secondTry<T>(twins: Twins, attempt: () => Promise<T>): Promise<T> {
+  async function secondTry<T>(twins: TwoAddressHost, attempt: () => Promise<T>): Promise<T> {
     const first = attempt().then(
       () => 'answered',
       () => 'failed',
@@ -48,7 +48,11 @@ describe('connections to a name whose first address hangs', () => {
     const client = new HttpClient({ clock, authorities: undefined })
     resources.defer('client', () => client.close())
     const call = () =>
-      client.send({ url: new URL(`http://${twinName}:${twins.port}`), timeoutMs: 1000, keepsAlive: false })
+      client.send({
+        url: new URL(`http://${twoAddressHostName}:${twins.port}`),
+        timeoutMs: 1000,
+        keepsAlive: false,
+      })
     expect((await secondTry(twins, call)).status).to.equal(200)
     clock.advance(60_000)
     expect(await Promise.race([call(), twins.hungAgain]).catch(String)).to.include('first address again')
@@ -63,7 +67,7 @@ describe('connections to a name whose first address hangs', () => {
     await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
     resources.defer('server', () => server.close())
     const twins = await twinsOf((server.address() as AddressInfo).port)
-    const settings = { host: twinName, port: twins.port, timeout: 60_000 } as RedisSettings
+    const settings = { host: twoAddressHostName, port: twins.port, timeout: 60_000 } as RedisSettings
     const redis = resources.use('redis', new RedisConnection(settings, { clock }))
     const run = () =>
       redis.use((session) => session.run('return {7}', [], {}, () => {})).catch(() => 'failed')
@@ -85,7 +89,7 @@ describe('connections to a name whose first address hangs', () => {
     resources.defer('server', () => server.close())
     const twins = await twinsOf((server.address() as AddressInfo).port)
     const endpoint = {
-      host: twinName,
+      host: twoAddressHostName,
       port: twins.port,
       encryption: 'none',
       verify: false,
@@ -109,7 +113,7 @@ describe('connections to a name whose first address hangs', () => {
     const twins = await twinsOf((server.address() as AddressInfo).port)
     const times = { timeoutMs: 1000, keepaliveMs: 1000, clock }
     const sender = new TcpSender({
-      host: twinName,
+      host: twoAddressHostName,
       port: twins.port,
       lineEnd: '\n',
       tls: { rejectUnauthorized: false },
@@ -125,7 +129,7 @@ describe('connections to a name whose first address hangs', () => {
     resources.defer('rows', drop)
     const twins = await twinsOf(port)
     const options = {
-      host: twinName,
+      host: twoAddressHostName,
       port: twins.port,
       user,
       password,

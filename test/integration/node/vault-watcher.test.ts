@@ -23,7 +23,7 @@ import {
   rsaCertificateKey,
 } from '../../support/network/certificate.ts'
 import { testKey } from '../../support/node/keyring.ts'
-import { anyVariable } from '../../support/unguarded.ts'
+import { anyVariable } from '../../support/permissive-options.ts'
 import { until } from '../../support/wait.ts'
 
 describe('the vault fs', () => {

@@ -6,7 +6,7 @@ import type { AccessLogFormat } from '../../../src/proxy/access-log/line-formats
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
-import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { api, forEachModel, ModelSetup, route } from '../../support/proxy/models.ts'
 import { ask, connect, exchange } from '../../support/proxy/raw-http.ts'
 import { until } from '../../support/wait.ts'
@@ -159,12 +159,12 @@ describe('the access log', () => {
   it('has the requests over HTTP/2, also gRPC calls and refused ones', async () => {
     await start()
     const session = await connectHttp2(gateway.tlsPort)
-    await askHttp2(session, { ':path': '/?jwt=abc' })
+    await requestHttp2(session, { ':path': '/?jwt=abc' })
     expect(await next()).equal('127.0.0.1 - - "GET /?jwt=REDACTED HTTP/2.0" 200 5 "-" "-"')
     const call = { ':method': 'POST', ':authority': 'other', ':path': '/a.B/C' }
-    await askHttp2(session, { ...call, 'content-type': 'application/grpc' }, '')
+    await requestHttp2(session, { ...call, 'content-type': 'application/grpc' }, '')
     expect(await next()).include('"POST /a.B/C HTTP/2.0"')
-    await askHttp2(session, { ':path': '/two-hosts', host: 'other', 'user-agent': 'h2' })
+    await requestHttp2(session, { ':path': '/two-hosts', host: 'other', 'user-agent': 'h2' })
     expect(await next()).match(/"GET \/two-hosts HTTP\/2.0" 400 \d+ "-" "h2"$/)
     session.destroy()
   })

@@ -19,7 +19,7 @@ import { luaOptions } from '../../support/plugins/lua-gateway.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { route } from '../../support/proxy/models.ts'
 import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
-import { answeredTo, type PendingExchange, type RawRequest } from '../../support/proxy/raw-http.ts'
+import { type PendingExchange, type RawRequest, readFullResponse } from '../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 /** A route has room for two bodies, and a third one overdraws. */
@@ -125,7 +125,7 @@ forEachProtocol('the budget for bodies', (way) => {
     return exchange
   }
 
-  const ask = (path: string, asked?: RawRequest) => answeredTo(begin(path, asked))
+  const ask = (path: string, asked?: RawRequest) => readFullResponse(begin(path, asked))
   const post = (path: string, sent: string | string[] = body) => ask(path, { method: 'POST', body: sent })
   const beginUpload = (path: string) => begin(path, { method: 'POST', body: [body], isOpen: true })
 
@@ -180,7 +180,7 @@ forEachProtocol('the budget for bodies', (way) => {
     const waiting = post('/full')
     await eventually(() => expect(count('bodiesWaiting')).equal(1))
     first.body.end()
-    await answeredTo(first)
+    await readFullResponse(first)
     expect(await waiting).include({ status: 200 })
   })
 
@@ -370,7 +370,7 @@ forEachProtocol('the budget for bodies', (way) => {
         await addRoute('/fails', { reads: {}, fails: {} })
         await addRoute('/cached', { 'proxy-cache': { strategy: 'memory', request_method: ['GET'] } })
         for (const { path, ending, asked } of requests)
-          answeredTo(begin(`/${path}/${ending}`, asked)).catch(() => undefined)
+          readFullResponse(begin(`/${path}/${ending}`, asked)).catch(() => undefined)
         await eventually(() => expect(count('requests')).equal(requests.length))
         if (timesOut)
           await until(() => {

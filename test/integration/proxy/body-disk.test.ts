@@ -17,7 +17,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { route as routeModel } from '../../support/proxy/models.ts'
 import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
-import { answeredTo, type PendingExchange, type RawRequest } from '../../support/proxy/raw-http.ts'
+import { type PendingExchange, type RawRequest, readFullResponse } from '../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const budgetBytes = 200_000
@@ -109,7 +109,8 @@ forEachProtocol('bodies on disk', (way) => {
 
   const count = (counter: Counter) => new ProxyCounters(gateway.counters).get(counter)
   const logged = () => gateway.lines.map(({ fields }) => describeError(fields.error)).join()
-  const put = async (path: string, body: string) => (await answeredTo(begin(path, { body: [body] }))).status
+  const put = async (path: string, body: string) =>
+    (await readFullResponse(begin(path, { body: [body] }))).status
 
   function begin(path: string, asked: RawRequest): PendingExchange {
     const exchange = way.begin(gateway, path, { method: 'PUT', ...asked })
@@ -146,7 +147,7 @@ forEachProtocol('bodies on disk', (way) => {
     const exchange = await stall('/plain', body.slice(0, 1_000_000))
     clock.advance(30_000)
     exchange.body.end(body.slice(1_000_000))
-    await answeredTo(exchange)
+    await readFullResponse(exchange)
     expect(framingOf(body)).equal(diskBytes)
   })
 
@@ -167,7 +168,7 @@ forEachProtocol('bodies on disk', (way) => {
 
   it('refuses a body if others of its route have spent the bound, and serves another route', async () => {
     await stall('/plain', textOf(diskBytes))
-    const { status, body } = await answeredTo(begin('/plain', { body: [textOf(600_000)] }))
+    const { status, body } = await readFullResponse(begin('/plain', { body: [textOf(600_000)] }))
     expect(`${status} ${body}`).match(/^503 .*no disk space left/s)
     expect(logged()).include('proxy.body_disk_budget is exhausted')
     expect(await put('/other', textOf(200_000))).equal(200)
@@ -179,7 +180,7 @@ forEachProtocol('bodies on disk', (way) => {
     await stall('/plain', textOf(diskBytes))
     const before = file.writes
     const asked = { headers: ['Host', 'test', 'X-Canary', 'never'], body: [textOf(200_000)] }
-    expect(await answeredTo(begin('/plain', asked))).include({ status: 200 })
+    expect(await readFullResponse(begin('/plain', asked))).include({ status: 200 })
     expect(file.writes).above(before)
   })
 
@@ -231,7 +232,7 @@ forEachProtocol('bodies on disk', (way) => {
       expect(count('heldBodyBytes')).at.most(budgetBytes)
       expect([await put(path, textOf(30_000)), await put('/other', 'small')]).deep.equal([200, 200])
       for (const { body } of stalled) body.end()
-      await Promise.all(stalled.map(answeredTo))
+      await Promise.all(stalled.map(readFullResponse))
       expect(bodies.map(framingOf)).deep.equal(bodies.map(() => 63_000))
     })
   }
@@ -245,7 +246,7 @@ forEachProtocol('bodies on disk', (way) => {
       const exchange = begin(path, { body: [body.slice(0, 10_000)], isOpen: true })
       await until(() => file.writes > 0)
       exchange.body.end(body.slice(10_000))
-      await answeredTo(exchange).finally(resolve)
+      await readFullResponse(exchange).finally(resolve)
       expect(framingOf(body)).equal(body.length)
     })
 
@@ -262,7 +263,7 @@ forEachProtocol('bodies on disk', (way) => {
       await until(() => count('bodiesRefused') === 1)
       clock.advance(standstillMs)
       healthy.body.end('end')
-      expect(await answeredTo(healthy)).include({ status: 200 })
+      expect(await readFullResponse(healthy)).include({ status: 200 })
     })
 
   for (const [place, bytes] of Object.entries({ 'in memory': 10_000, 'on disk': 300_000 }))
@@ -271,7 +272,7 @@ forEachProtocol('bodies on disk', (way) => {
       const exchange = await stall('/copies', body.slice(0, bytes))
       access.resolve()
       exchange.body.end(body.slice(bytes))
-      expect(await answeredTo(exchange)).include({ status: 200 })
+      expect(await readFullResponse(exchange)).include({ status: 200 })
       expect([framingOf(body), String(await copy) === body]).deep.equal([body.length, true])
     })
 
@@ -280,7 +281,7 @@ forEachProtocol('bodies on disk', (way) => {
     const exchange = await stall('/copies', textOf(300_000))
     access.resolve()
     exchange.body.end()
-    expect(await answeredTo(exchange)).include({ status: 503 })
+    expect(await readFullResponse(exchange)).include({ status: 503 })
     expect(logged()).include('EIO')
   })
 

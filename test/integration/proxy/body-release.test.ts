@@ -14,7 +14,7 @@ import { TestGateway } from '../../support/proxy/gateway.ts'
 import { MemoryFile } from '../../support/proxy/memory-file.ts'
 import { route } from '../../support/proxy/models.ts'
 import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
-import { answeredTo } from '../../support/proxy/raw-http.ts'
+import { readFullResponse } from '../../support/proxy/raw-http.ts'
 import { eventually } from '../../support/wait.ts'
 
 const body = JSON.stringify({ text: 'x'.repeat(200_000) })
@@ -97,7 +97,7 @@ forEachProtocol('the release of held bodies', (way) => {
         expect(memory.deref() === undefined).equal(true)
       })
       response.end()
-      await answeredTo(exchange)
+      await readFullResponse(exchange)
     })
 
   it('holds a PUT for a retry until the response begins', async () => {
@@ -106,13 +106,13 @@ forEachProtocol('the release of held bodies', (way) => {
     response.write('event')
     await eventually(() => expect(heldBytes()).equal(0))
     response.end()
-    await answeredTo(exchange)
+    await readFullResponse(exchange)
   })
 
   it('holds the body for the phase log of a custom plugin', async () => {
     const { exchange, response } = await send('POST', 'logs')
     response.end()
-    await answeredTo(exchange)
+    await readFullResponse(exchange)
     await eventually(() => expect(logged).not.equal(undefined))
     expect(String(await logged) === body).equal(true)
   })
@@ -121,7 +121,7 @@ forEachProtocol('the release of held bodies', (way) => {
     const { exchange, response } = await send('POST', 'audits')
     expect(String(await readAgain()) === body).equal(true)
     response.end()
-    await answeredTo(exchange)
+    await readFullResponse(exchange)
     await eventually(() => expect(logged).not.equal(undefined))
     expect(String(await logged) === body).equal(true)
     expect(String(await readAgain()) === body).equal(true)
@@ -136,7 +136,7 @@ forEachProtocol('the release of held bodies', (way) => {
     const read = mock.method(bodyFile, 'read')
     const { exchange, response } = await send('POST', 'audits')
     response.end()
-    await answeredTo(exchange)
+    await readFullResponse(exchange)
     await eventually(() => expect(logged).not.equal(undefined))
     expect([String(await logged) === body, read.mock.callCount() > 0]).deep.equal([true, true])
   })
@@ -147,6 +147,6 @@ forEachProtocol('the release of held bodies', (way) => {
       header_filter: ['kong.response.set_header("X-Bytes", #ngx.var.request_body)'],
     })
     response.end()
-    expect((await answeredTo(exchange)).headers).include({ 'x-bytes': String(body.length) })
+    expect((await readFullResponse(exchange)).headers).include({ 'x-bytes': String(body.length) })
   })
 })

@@ -12,7 +12,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
-import { answeredTo, type PendingExchange } from '../../support/proxy/raw-http.ts'
+import { type PendingExchange, readFullResponse } from '../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 const pauseMs = 10_000
@@ -116,7 +116,7 @@ forEachProtocol('buffered uploads', (way) => {
 
   function finish(exchange: PendingExchange) {
     exchange.body.end('end')
-    return answeredTo(exchange)
+    return readFullResponse(exchange)
   }
 
   /** Completes an upload while another request has the only connection, until `release`. */
@@ -239,7 +239,7 @@ forEachProtocol('buffered uploads', (way) => {
     await start({ limits: { upload: { graceMs: 2 * pauseMs, bytesPerSecond: 0 } } })
     const exchange = await upload('part', 'POST')
     while (gateway.lines.length === 0 && clock.now() < 3 * pauseMs) clock.advance(100)
-    expect(await answeredTo(exchange)).include({ status: 408 })
+    expect(await readFullResponse(exchange)).include({ status: 408 })
     exchange.abandon()
     await until(() => count('open') === 0)
     expect(upstream.connections).equal(0)
@@ -260,7 +260,7 @@ forEachProtocol('buffered uploads', (way) => {
       await until(() => seen[0]?.body === 'par')
       clock.advance(silentMs)
       seen[0]?.request.socket.destroy()
-      if (requests === 1) expect(await answeredTo(exchange)).include({ status: 502 })
+      if (requests === 1) expect(await readFullResponse(exchange)).include({ status: 502 })
       else await until(() => seen[1]?.body === 'par')
       expect(upstream.requests).equal(requests)
     })
@@ -342,7 +342,7 @@ forEachProtocol('buffered uploads', (way) => {
     const isSent = () => gateway.gateway.countOpen(0).length > 0
     while (!isSent() && clock.now() < 3 * pauseMs) clock.advance(100)
     expect(clock.now()).at.least(2 * pauseMs)
-    expect(await answeredTo(exchange)).include({ status: 408 })
+    expect(await readFullResponse(exchange)).include({ status: 408 })
     await until(() => seen[0]?.request.destroyed === true)
     expect(matches('part')).deep.equal([true])
   })
@@ -384,14 +384,14 @@ forEachProtocol('buffered uploads', (way) => {
   if (!way.isHttp2)
     it('answers Expect for an empty body too, as nginx does', async () => {
       await start()
-      const { status, informed } = await answeredTo(begin(0, ['Expect', '100-continue']))
+      const { status, informed } = await readFullResponse(begin(0, ['Expect', '100-continue']))
       expect([informed.length, status]).deep.equal([1, 200])
     })
 
   it('does not ask for the body of a request that a plugin refuses', async () => {
     await start()
     gateway.add('plugins', { name: 'refuses', config: {} })
-    const answer = await answeredTo(begin(600_000, ['Expect', '100-continue']))
+    const answer = await readFullResponse(begin(600_000, ['Expect', '100-continue']))
     expect(answer).deep.include({ status: 403, informed: [] })
   })
 
@@ -399,7 +399,7 @@ forEachProtocol('buffered uploads', (way) => {
     await start()
     const exchange = await upload(textOf(200_000))
     const ended = gateway.gateway.endRequests({ kind: 'route', ids: [route.id as string] })
-    expect(await answeredTo(exchange)).include({ status: 503 })
+    expect(await readFullResponse(exchange)).include({ status: 503 })
     await ended
     exchange.abandon()
     await until(() => count('open') === 0)

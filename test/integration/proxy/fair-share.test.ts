@@ -16,9 +16,9 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { collect, TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
-import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
-import { lanes } from '../../support/proxy/lanes.ts'
+import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { api, type Model, route, type Subject } from '../../support/proxy/models.ts'
+import { parserPaths } from '../../support/proxy/parser-paths.ts'
 import { ask, connect, connectTls, exchange } from '../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../support/wait.ts'
 
@@ -224,8 +224,8 @@ describe('a worker that is full', () => {
     it('a service whose HTTP/2 streams take all places, and no other service', async () => {
       await start(4)
       const session = await openStreams(4)
-      expect(await askHttp2(session, { ':path': '/sick' })).to.include({ status: 503 })
-      expect(await askHttp2(session, { ':path': '/well' })).to.include({ status: 200 })
+      expect(await requestHttp2(session, { ':path': '/sick' })).to.include({ status: 503 })
+      expect(await requestHttp2(session, { ':path': '/well' })).to.include({ status: 200 })
     })
 
     it('nothing while neither the connections nor the HTTP/2 streams are at the limit', async () => {
@@ -254,8 +254,8 @@ describe('a worker that is full', () => {
         'content-type': 'application/grpc',
       })
       expect((await nextEvent(call.end(), 'response'))[0]).to.include({ 'grpc-status': '14' })
-      expect(await askHttp2(session, { ':path': '/sick' })).to.include({ status: 503 })
-      expect(await askHttp2(session, { ':path': '/well' })).to.include({ status: 200 })
+      expect(await requestHttp2(session, { ':path': '/sick' })).to.include({ status: 503 })
+      expect(await requestHttp2(session, { ':path': '/well' })).to.include({ status: 200 })
     })
 
     it('connections of a stream route while others are still connecting', async () => {
@@ -292,7 +292,7 @@ describe('a worker that is full', () => {
   })
 
   describe('makes room', () => {
-    for (const lane of lanes) {
+    for (const lane of parserPaths) {
       it(`by closing the longest idle connection, ${lane} lane`, async () => {
         await start(2, { lane })
         const [recent, longest] = [await open(), await open()] as [Socket, Socket]
@@ -437,7 +437,7 @@ describe('a worker that is full', () => {
       it(`by sending GOAWAY on an idle HTTP/2 connection ${isEncrypted ? 'with' : 'without'} TLS`, async () => {
         await start(1)
         const session = await (isEncrypted ? connectHttp2(gateway.tlsPort) : connectHttp2(gateway.port, null))
-        await askHttp2(session, { ':path': '/well' })
+        await requestHttp2(session, { ':path': '/well' })
         await eventually(() => expect(count('waiting')).to.equal(1))
         await fill(1)
         becomeIdle()

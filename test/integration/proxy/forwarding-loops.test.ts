@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
-import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { forRoutesAndApis } from '../../support/proxy/models.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
 
@@ -42,7 +42,7 @@ forRoutesAndApis('a request that comes back to the gateway', (model) => {
     forward(one, one.port, 'grpc')
     const session = await connectHttp2(one.port, null)
     const call = { ':method': 'POST', ':path': '/loop/Call', 'content-type': 'application/grpc' }
-    const { headers } = await askHttp2(session, call, '').finally(() => session.destroy())
+    const { headers } = await requestHttp2(session, call, '').finally(() => session.destroy())
     expect(headers['grpc-status']).equal('13')
     expect(one.lines.some(({ sentence }) => sentence.startsWith('requests answered 508'))).equal(true)
   })

@@ -12,12 +12,12 @@ import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gatewa
 import type { Forwarding, Subject } from '../../support/proxy/models.ts'
 import { forEachProtocolAndModel } from '../../support/proxy/protocol-variants.ts'
 import {
-  answeredTo,
   connect,
   connectTls,
   exchange,
   type RawRequest,
   type RawResponse,
+  readFullResponse,
 } from '../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../support/wait.ts'
 
@@ -995,7 +995,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       forward()
       const still = upload(['Content-Length', '10'])
       still.body.write('abc')
-      const refused = await answeredTo(still)
+      const refused = await readFullResponse(still)
       expect(refused).include({ status: 408 })
       expect(refused.body).include(model.isApi ? 'The body came too slowly' : 'Request timeout')
       const moving = upload(['Content-Length', '10'])
@@ -1004,7 +1004,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
         moving.body.write('x')
       }
       moving.body.end()
-      expect(seen(await answeredTo(moving)).body).equal('xxxxxxxxxx')
+      expect(seen(await readFullResponse(moving)).body).equal('xxxxxxxxxx')
     })
   })
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { LuaGateway } from '../../support/plugins/lua-gateway.ts'
-import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
 
 describe('global plugins and refused heads', () => {
@@ -50,7 +50,7 @@ describe('global plugins and refused heads', () => {
 
   it('runs them over HTTP/2', async () => {
     const session = await connectHttp2(lua.gateway.port, null)
-    const { status, headers } = await askHttp2(session, { ':path': long, origin })
+    const { status, headers } = await requestHttp2(session, { ':path': long, origin })
     session.destroy()
     expect([status, headers['access-control-allow-origin']]).deep.equal([414, origin])
   })

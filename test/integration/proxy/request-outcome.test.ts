@@ -7,7 +7,7 @@ import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { frame, int32 } from '../../support/proxy/http2-frames.ts'
-import { askUntil, nextEvent } from '../../support/wait.ts'
+import { nextEvent, retryUntil } from '../../support/wait.ts'
 
 describe('the outcome of a request', () => {
   const type = { 'content-type': 'application/grpc' }
@@ -62,7 +62,7 @@ describe('the outcome of a request', () => {
       await nextEvent(call, 'data')
     }
     end(stream)
-    return askUntil(
+    return retryUntil(
       async () => [...new ProxyCounters(gateway.counters).responses.keys()],
       (outcomes) => outcomes.length > 0,
     )

@@ -17,7 +17,7 @@ import { UdpSink } from '../../support/network/udp-sink.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../../support/proxy/models.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
-import { askUntil, eventually, nextEvent, until } from '../../support/wait.ts'
+import { eventually, nextEvent, retryUntil, until } from '../../support/wait.ts'
 
 describe('log plugins for routes', () => {
   let upstream: Upstream
@@ -448,7 +448,7 @@ describe('log plugins for routes', () => {
       await installLogger(`read -r line; echo $$ > '${directory}/messages'; ${fail}`)
       await setup.add('syslog')
       await call()
-      const pid = Number(await askUntil(written, (text) => text.endsWith('\n')))
+      const pid = Number(await retryUntil(written, (text) => text.endsWith('\n')))
       await until(async () => !(await isRunning(pid)))
       // The sender reports the end of the program with the next record.
       await call()

@@ -9,7 +9,7 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { beginHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
-import { answeredTo, begin, exchange, type RawRequest } from '../../support/proxy/raw-http.ts'
+import { begin, exchange, type RawRequest, readFullResponse } from '../../support/proxy/raw-http.ts'
 import { findingsOf } from '../../support/proxy/shadowed.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
@@ -109,7 +109,7 @@ describe('the bodies of a shadow run', () => {
   })
   const start = (asked: RawRequest, ...headers: string[]) =>
     begin(gateway.port, '/payments/secret-id', requestOf(asked, ...headers))
-  const send = (asked: RawRequest) => answeredTo(start(asked))
+  const send = (asked: RawRequest) => readFullResponse(start(asked))
   const findings = () => findingsOf(gateway.gateway, 1)
   const skipped = async () => (await findings()).validated?.map((counts) => counts.skipped)
   const headOf = (framing: string) =>
@@ -142,7 +142,7 @@ describe('the bodies of a shadow run', () => {
       for (const framed of [body, [body.slice(0, 9), body.slice(9)]]) {
         await send({ body: framed })
         await expectCopied(body)
-        await answeredTo(beginHttp2(session, '/', requestOf({ body: framed })))
+        await readFullResponse(beginHttp2(session, '/', requestOf({ body: framed })))
         await expectCopied(body)
       }
     session.destroy()
@@ -169,7 +169,7 @@ describe('the bodies of a shadow run', () => {
       const pending = start({ isOpen: true }, 'Expect', '100-continue', 'Content-Length', '2')
       await nextEvent(pending.body, 'continue')
       pending.body.end('{}')
-      await answeredTo(pending)
+      await readFullResponse(pending)
       await expectCopied('{}')
     })
 
@@ -177,7 +177,7 @@ describe('the bodies of a shadow run', () => {
       addPlugin('limit')
       await shadow()
       const pending = start({ isOpen: true }, 'Expect', '100-continue', 'Content-Length', '2')
-      expect(await answeredTo(pending)).to.deep.include({ status: 429, informed: [] })
+      expect(await readFullResponse(pending)).to.deep.include({ status: 429, informed: [] })
       clock.advance(2000)
       expect(await skipped()).to.deep.equal([1])
     })
@@ -206,7 +206,7 @@ describe('the bodies of a shadow run', () => {
       await shadow({ name: 'oas-validation', config: { api_spec, api_spec_encoded: false } })
       for (const [chunk, rule] of [[textOf(70_000)], ['', 'body is required']] as const) {
         const headers = ['Host', 'test', 'Content-Type', 'image/png']
-        await answeredTo(begin(gateway.port, '/', { method: 'POST', headers, body: [chunk] }))
+        await readFullResponse(begin(gateway.port, '/', { method: 'POST', headers, body: [chunk] }))
         const { validated, groups } = await findings()
         expect([validated?.[0]?.skipped, groups[0]?.validation?.rule]).to.deep.equal([0, rule])
       }
@@ -235,7 +235,7 @@ describe('the bodies of a shadow run', () => {
       clock.advance(2000)
       expect([await skipped(), heldBytes()]).to.deep.equal([[1], 0])
       pending.body.end('"')
-      expect(JSON.parse((await answeredTo(pending)).body).body).to.equal('"bad"')
+      expect(JSON.parse((await readFullResponse(pending)).body).body).to.equal('"bad"')
     })
 
     it('takes no part of a body for the whole after an early response', async () => {
@@ -243,9 +243,9 @@ describe('the bodies of a shadow run', () => {
       await shadow()
       const agent = new Agent({ keepAlive: true, maxSockets: 1 })
       const pending = start({ agent, isOpen: true, body: ['"one'] })
-      await answeredTo(pending)
+      await readFullResponse(pending)
       pending.body.end(' two"')
-      await answeredTo(begin(gateway.port, '/', { agent }))
+      await readFullResponse(begin(gateway.port, '/', { agent }))
       clock.advance(2000)
       await findingsOf(gateway.gateway, 2)
       expect(copies).not.to.include('"one')
@@ -277,7 +277,7 @@ describe('the bodies of a shadow run', () => {
       const patches = JSON.stringify(['gateway_routes', null, route])
       gateway.gateway.setShadow({ patches, urgentRoutes: [] })
       await until(() => gateway.gateway.takeShadow() !== 'preparing')
-      await answeredTo(begin(gateway.port, '/payments', {}))
+      await readFullResponse(begin(gateway.port, '/payments', {}))
       const { validated } = await findings()
       expect(validated?.map(({ operation }) => operation)).to.deep.equal(['GET /payments'])
     })

@@ -15,7 +15,7 @@ import { ScriptedMemory } from '../../support/base/scripted-memory.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { route } from '../../support/proxy/models.ts'
 import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
-import { answeredTo, type PendingExchange } from '../../support/proxy/raw-http.ts'
+import { type PendingExchange, readFullResponse } from '../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const part = 'x'.repeat(5000)
@@ -64,7 +64,7 @@ forEachProtocol('stalled transfers', (way) => {
 
   async function complete(upload: PendingExchange): Promise<number> {
     upload.body.end()
-    return (await answeredTo(upload)).status
+    return (await readFullResponse(upload)).status
   }
 
   for (const hasPlugin of [false, true])
@@ -79,7 +79,7 @@ forEachProtocol('stalled transfers', (way) => {
       expect(count('bodiesRefused')).equal(0)
       memory.enter('severe')
       sweep(1)
-      expect(await answeredTo(silent)).include({ status: 503 })
+      expect(await readFullResponse(silent)).include({ status: 503 })
       memory.enter('moderate')
       sweep(1)
       expect(await complete(older)).equal(200)

@@ -21,7 +21,7 @@ interface AskOptions {
   readonly only?: (body: Json) => Json
 }
 
-/** Entities that come later. */
+/** Matches the entities that are not supported yet. */
 const later = /filter-chains/
 
 /** Requests about the health of targets, which only a node knows. */
@@ -105,7 +105,7 @@ function readPlugins(folder: string) {
   }))
 }
 
-/** What differs from run to run is recorded as a placeholder. */
+/** Replaces the values that differ from run to run with placeholders, as in the recordings. */
 function placeholders(value: Json, member = '', row: JsonObject = {}): Json {
   if (Array.isArray(value)) return value.map((element) => placeholders(element))
   if (isObject(value))

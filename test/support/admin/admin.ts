@@ -16,7 +16,7 @@ import { definePlugin } from '../../../src/plugins/api/plugin.ts'
 import { emptyCluster, standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { type TestDatabase, testDatabase } from '../datastore/postgres.ts'
 import { openDatabase } from '../event-log/log.ts'
-import { plainListener } from '../unguarded.ts'
+import { plainListener } from '../permissive-options.ts'
 import { nextEvent } from '../wait.ts'
 import { patientDatabase } from './gateway-admin.ts'
 
@@ -34,7 +34,7 @@ export interface TestAdmin {
   /** Sends a request as it is. */
   fetch(method: string, path: string, init?: RequestInit): Promise<Reply>
   get(path: string): Promise<Reply>
-  /** Sends a JSON body also with GET and DELETE, which fetch refuses. */
+  /** Sends a JSON body also with GET and DELETE, which fetch rejects. */
   getWithBody(path: string, body: Json): Promise<Reply>
   delete(path: string): Promise<Reply>
   json(method: string, path: string, body: Json): Promise<Reply>
@@ -66,7 +66,7 @@ export function flattened(body: JsonObject, prefix = ''): Record<string, string>
   return Object.assign({}, ...fields)
 }
 
-/** For an `AdminServer`. */
+/** Returns the setup for an `AdminServer`. */
 export function adminSetup(options: Omit<Kong08AdminOptions, 'streams'>): AdminSetup {
   return { ...plainListener, ...options, createApp: (streams) => createKong08Admin({ ...options, streams }) }
 }

@@ -1,6 +1,6 @@
 // Small configurations with every kind of entity, and changes of them, for fast-check. A configuration has a
 // fixed set of slots, each of which is empty or holds one of a few rows. Most of the rows overlap, so that
-// they bear on each other.
+// they affect each other.
 import fc from 'fast-check'
 import type { StoredRows } from '../../../src/admin/declarative/planning/matching.ts'
 import { blankRow, idsIn, referencesOf } from '../../../src/admin/declarative/planning/plan.ts'
@@ -9,7 +9,7 @@ import type { Entity } from '../../../src/model/schema.ts'
 import { configuredKinds } from '../../../src/model/stored.ts'
 import { cheapHash } from '../model/passwords.ts'
 import { certificate, certificateKey } from '../network/certificate.ts'
-import { authorityId, people } from '../plugins/guard-samples.ts'
+import { authorityId, people } from '../plugins/security-plugin-samples.ts'
 import { routeId as idOf } from '../proxy/routing.ts'
 
 export interface Slot {
@@ -24,17 +24,17 @@ export type Drawn = readonly (JsonObject | null)[]
 
 export interface PluginSample {
   readonly name: string
-  /** With its defaults. */
+  /** The plugin's configuration, including its defaults. */
   readonly config: JsonObject
   readonly isForConsumers: boolean
 }
 
 export interface SlotOptions {
-  /** Of the server behind all services. */
+  /** The port of the server behind all services. */
   readonly port: number
-  /** In PEM. */
+  /** The CA certificates, in PEM. */
   readonly authorities: readonly string[]
-  /** The settings of the guard under test. */
+  /** The settings of the security plugin under test. */
   readonly guards: readonly PluginSample[]
   readonly otherPlugins: readonly PluginSample[]
 }
@@ -57,13 +57,13 @@ export const targets = [
 ]
 
 const oneOf = <T>(...values: readonly T[]) => fc.constantFrom(...values)
-/** The usual value has a chance of more than a half. */
+/** The default value is drawn with a probability above 50%. */
 const mostly = <T>(usual: T, ...others: readonly T[]) => oneOf(usual, ...others.map(() => usual), ...others)
 const orEmpty = (fields: fc.Arbitrary<JsonObject>, oneIn = 4) => fc.option(fields, { freq: oneIn })
 
 type Unnamed = readonly [kind: string, fields: Slot['fields'], id?: string | undefined]
 
-/** One route with the guard, beside many ways to know and to ban callers. */
+/** One route with the security plugin, and many ways to identify and to ban callers. */
 export function callerSlots(options: SlotOptions): readonly Slot[] {
   const { port, guards, otherPlugins } = options
   const [service = null] = serviceIds
@@ -190,8 +190,8 @@ export function configurationsOf(slots: readonly Slot[]): fc.Arbitrary<Drawn> {
 }
 
 /**
- * Draws a configuration, and others that an undo could lead to. Chance alone would seldom hit the one row
- * that matters, so each slot of the `varied` kinds is emptied and replaced in turn. A few further undos
+ * Draws a configuration, and others that an undo could lead to. Purely random draws would seldom hit the one
+ * row that matters, so each slot of the `varied` kinds is emptied and replaced in turn. A few further undos
  * change several slots of any kind.
  */
 export function undosOf(

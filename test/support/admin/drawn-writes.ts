@@ -1,4 +1,4 @@
-// Random writes of one row for Kong 3's Admin API. They have few ids and names, so that they often meet.
+// Random writes of one row for Kong 3's Admin API. They have few ids and names, so that they often collide.
 import { hash } from 'node:crypto'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { Random } from '../../../src/base/random.ts'
@@ -20,7 +20,7 @@ const credential =
   (fields: (name: string) => JsonObject) =>
   ({ name, reference }: Draws) => ({ consumer: reference('consumers'), ...fields(name) })
 
-/** By path. No field is left to chance, so that two gateways store the same. */
+/** The bodies by path. No field is left to be generated, so that two gateways store the same rows. */
 const bodies: Readonly<Record<string, (draws: Draws) => JsonObject>> = {
   services: ({ name }) => ({ name, host: '127.0.0.1' }),
   routes: ({ name, reference }) => ({ name, paths: [`/${name}`], service: reference('services') }),

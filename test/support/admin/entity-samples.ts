@@ -1,4 +1,4 @@
-// How a person creates each entity in the Admin UI, in the order that references need.
+// How a user creates each entity in the Admin UI, in the order that references need.
 import type { JsonObject } from '../../../src/base/json.ts'
 import { certificate, certificateKey, rootCertificate } from '../network/certificate.ts'
 
@@ -6,7 +6,7 @@ interface EntitySample {
   readonly view: string
   /** The link in that view that opens the form. */
   readonly adds: string
-  /** By label: a text, or the id of an earlier sample. */
+  /** By label: a string, or the id of an earlier sample. */
   readonly typed: Readonly<Record<string, string | { readonly idOf: string }>>
   /** Some fields of the stored entity. */
   readonly expected: JsonObject

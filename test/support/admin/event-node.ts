@@ -19,7 +19,7 @@ export interface EventNode {
 }
 
 /** Reports applied events and reloads to watchers, like a node. */
-class Teller extends Recorder {
+class WatcherNotifier extends Recorder {
   readonly #feed: EventFeed
 
   constructor(log: PostgresEventLog, feed: EventFeed) {
@@ -45,7 +45,7 @@ export async function startEventNode(
 ): Promise<EventNode> {
   const database = openDatabase(test)
   const feed = new EventFeed(new EventPages(database), database.keyring)
-  const node = await startNode(test, { makeSubscriber: (log) => new Teller(log, feed) })
+  const node = await startNode(test, { makeSubscriber: (log) => new WatcherNotifier(log, feed) })
   const admin = await startAdmin(new PostgresStore(database), { log: feed, ...options })
   return {
     admin,

@@ -1,5 +1,5 @@
-// Random configurations, as a file would give them. Few names and ids, so that two of them collide in all
-// ways.
+// Random configurations, as a file would give them. There are few names and ids, so that two configurations
+// collide in every possible way.
 
 import fc from 'fast-check'
 import type { Entry } from '../../../src/admin/declarative/entry.ts'
@@ -29,7 +29,7 @@ export const kinds = configuredKinds(model.entities)
 
 const names = ['a', 'b', 'c']
 
-/** Some are those that the gateway derives from a name. */
+/** Some of the ids are those that the gateway derives from a name. */
 function idsOf(kind: string): string[] {
   const digit = [...model.entities.keys()].indexOf(kind).toString(16).padStart(2, '0')
   const fixed = [1, 2, 3].map((n) => `00000000-0000-4000-8${digit}0-00000000000${n}`)

@@ -1,4 +1,4 @@
-// Kong's configuration files as people have them, with values for their placeholders.
+// Real-world Kong configuration files, with values for their placeholders.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { requireShared } from '../contract-folder.ts'

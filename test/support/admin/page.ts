@@ -1,5 +1,5 @@
-// The page in the system's Chromium, on a cluster of three nodes. With PAGE_PICTURES=<folder>, each view that
-// a test inspects is saved there.
+// The Admin UI in the system's Chromium, on a cluster of three nodes. With PAGE_PICTURES=<folder>, each view
+// that a test inspects is saved there.
 import { join } from 'node:path'
 import axe from 'axe-core'
 import { expect } from 'chai'
@@ -7,7 +7,7 @@ import { type Browser, chromium, type Locator, type Page } from 'playwright-core
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { TestDatabase } from '../datastore/postgres.ts'
 import { NodeGroup } from '../node/node-group.ts'
-import type { Answer, NodeProcess } from '../node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../node/node-process.ts'
 import { until } from '../wait.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
@@ -21,7 +21,7 @@ export const tokenSetting = {
   admin_api_read_tokens: [readToken],
 }
 
-/** Only a hang takes so long. */
+/** Only a hang exceeds this timeout. */
 const waitMs = 60_000
 
 const flags = [
@@ -86,14 +86,14 @@ export class PageCluster {
   }
 
   /** Sends a request such as `POST /routes` as the owner of the second token. It must succeed. */
-  async ask(request: string, body?: JsonObject, node = this.nodes[0]): Promise<Answer> {
+  async ask(request: string, body?: JsonObject, node = this.nodes[0]): Promise<TestResponse> {
     const [method = '', path = ''] = request.split(' ')
     const answer = await node.askGateway(method, path, body, { authorization: `Bearer ${tokens.deploy}` })
     expect(answer.status, `${request}: ${answer.text}`).to.be.below(300)
     return answer
   }
 
-  apply(file: JsonObject): Promise<Answer> {
+  apply(file: JsonObject): Promise<TestResponse> {
     const text = JSON.stringify({ _format_version: '3.0', ...file })
     return this.ask('POST /config/apply', { files: [{ name: 'kong.json', text }], timeout_ms: waitMs })
   }
@@ -125,7 +125,7 @@ export class PageCluster {
     return page
   }
 
-  /** Closes all tabs, and fails if one has had a fault. */
+  /** Closes all tabs, and fails if one has had an error. */
   async closeTabs(): Promise<void> {
     await Promise.all(this.#browser.contexts().map((context) => context.close()))
     const faults = this.#faults
@@ -144,8 +144,8 @@ export async function signIn(page: Page, token: string): Promise<void> {
   await page.keyboard.press('Enter')
 }
 
-/** Waits for the large sentence of a view. */
-export async function reads(page: Page, sentence: string | RegExp): Promise<void> {
+/** Waits for the headline of a view. */
+export async function waitForHeadline(page: Page, sentence: string | RegExp): Promise<void> {
   try {
     await page.getByRole('heading', { level: 1, name: sentence }).waitFor()
   } catch (cause) {

@@ -1,4 +1,4 @@
-// Holds responses against `/openapi.json`. It is stricter than a client: it refuses undeclared members.
+// Validates responses against `/openapi.json`. It is stricter than a client: it rejects undeclared members.
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js'
 import formats from 'ajv-formats'
 import { isObject, type Json, type JsonObject, mapObject } from '../../../src/base/json.ts'
@@ -12,7 +12,7 @@ export class ReportChecker {
   /** The keys are like `GET /cluster 200` and `POST /explain body`. */
   readonly #schemas = new Map<string, JsonObject>()
   readonly #unasked = new Set<string>()
-  /** Objects with the same members count as one declaration, in whichever reports they stand. */
+  /** Objects with the same members count as one declaration, in whichever reports they appear. */
   readonly #unseen = new Map<string, string>()
 
   constructor(paths: Paths) {
@@ -58,7 +58,7 @@ export class ReportChecker {
     if (body) this.#schemas.set(`${operation} body`, body)
     for (const [status, { content }] of Object.entries(responses)) {
       const schema = content?.['application/json']?.schema ?? {}
-      // Entities and errors are references, and are no reports.
+      // Entities and errors are references, and are not reports.
       if (!JSON.stringify(schema).includes('"properties"')) continue
       this.#schemas.set(`${operation} ${status}`, this.#close(schema) as JsonObject)
       this.#unasked.add(operation)

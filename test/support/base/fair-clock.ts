@@ -1,13 +1,13 @@
-// A clock for what runs in the process of a test, together with its clients and servers.
+// A clock for code that runs in the process of a test, together with its clients and servers.
 import { type Clock, systemClock, type Timer } from '../../../src/base/clock.ts'
 
 /** Interval at which an idle process notices that time passes. */
 const tickMs = 1
-/** A longer gap counts as much. So there are many turns of the event loop within each time limit. */
+/** A longer gap counts as only this much, so that many event loop iterations fit into each timeout. */
 const gapMaxMs = 3
 
 /**
- * Stands still while the process does. Otherwise a busy machine would let time limits end at once for clients
+ * Stops while the process is stalled. Otherwise a busy machine would let timeouts expire at once for clients
  * and servers that had no chance to send anything.
  */
 class FairClock implements Clock {
@@ -48,7 +48,7 @@ class FairClock implements Clock {
     } while (leftMs >= 1 && !signal?.aborted)
   }
 
-  /** The ticks cost 3 % of a core, which suites without this clock save. Its next use starts them again. */
+  /** The ticks cost 3% of a core, which suites without this clock save. Its next use starts them again. */
   stopTicking(): void {
     clearInterval(this.#ticker)
     this.#ticker = undefined

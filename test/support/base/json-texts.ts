@@ -1,4 +1,4 @@
-// Texts for comparing a scanner with `JSON.parse`.
+// JSON strings for comparing a scanner with `JSON.parse`.
 import fc from 'fast-check'
 
 export const validJson = fc

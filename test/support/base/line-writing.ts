@@ -1,5 +1,5 @@
-// A program that writes lines to its standard streams as a node does, and tells on descriptor 3 how far it
-// is. Arguments: `wait` or `stop`, for its action while its reader lags, and optionally a user id to take.
+// A program that writes lines to its standard streams as a node does, and reports its progress on descriptor
+// 3. Arguments: `wait` or `stop`, for its action while its reader lags, and optionally a user id to take.
 import { spawnSync } from 'node:child_process'
 import { fstatSync, writeSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
@@ -22,7 +22,7 @@ async function main(mode: string | undefined, user: string | undefined): Promise
     ...silentLogger,
     error: (_, fields) => writeSync(3, `dropped ${fields?.dropped}\n`),
   }
-  // A stop is to give up soon on a reader that never reads.
+  // A stop must give up soon on a reader that never reads.
   const clock = mode === 'stop' ? { ...systemClock, sleep: async () => {} } : systemClock
   const writer = new LogWriter({ clock, logger }, log)
   // This makes the descriptors blocking.

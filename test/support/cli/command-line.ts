@@ -21,7 +21,7 @@ export interface Ran {
 
 interface Keys {
   readonly input?: string
-  /** A line after which standard input stays open; without it, it ends after `input`. */
+  /** Text after which standard input stays open. Without it, standard input closes after `input`. */
   readonly typed?: string | undefined
   readonly interruptAt?: string
   /** For TROOP_ADMIN_TOKEN. */
@@ -155,7 +155,7 @@ export class CommandLine {
     return Number(await readFile(join(this.workingDir, 'troop.pid'), 'utf8'))
   }
 
-  /** Ends the node, if one runs, and removes the directory. */
+  /** Stops the node, if one runs, and removes the directory. */
   async remove(): Promise<void> {
     await this.configure({})
     if (existsSync(this.workingDir)) await this.troop('stop', '--timeout', '5s')

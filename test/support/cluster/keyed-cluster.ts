@@ -1,4 +1,4 @@
-// Three nodes on Debian's Postgres, with a guarded route and callers that no node has looked up yet.
+// Three nodes on Debian's Postgres, with a protected route and callers that no node has looked up yet.
 import { execFile } from 'node:child_process'
 import { readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -9,19 +9,19 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { troopProgram } from '../node/bundle.ts'
 import { NodeProcess, patientCluster } from '../node/node-process.ts'
-import { untilDatastoreAnswers, untilWhole } from '../node/recovery.ts'
+import { untilAllNodesCounted, untilDatastoreResponds } from '../node/recovery.ts'
 import { DebianPostgres, requirePostgres } from '../programs/debian-postgres.ts'
 import { PgBouncer } from '../programs/pgbouncer.ts'
 import { requireProgram } from '../programs/program.ts'
 import { inTime, until } from '../wait.ts'
 
 /**
- * Callers with odd numbers are banned by a plugin of their own. Under traffic, a node meets new callers for
+ * Callers with odd numbers are banned by a plugin of their own. Under traffic, a node sees new callers for
  * 50 s.
  */
 export const callers = 400
 
-/** The states that these tests look at last for seconds, and each visit costs three lookups. */
+/** The states that these tests observe last for seconds, and each visit costs three lookups. */
 const visitPauseMs = 250
 
 /** By the kind of caller, the number of responses with each status. */
@@ -170,7 +170,7 @@ export class KeyedCluster {
     await node.ended()
   }
 
-  /** Returns why the node cannot use its datastore, as `/health` says. */
+  /** Returns why the node cannot use its datastore, as `/health` reports. */
   async conditionOf(node: NodeProcess): Promise<string | undefined> {
     return (await node.askGateway('GET', '/health')).body.datastore.condition
   }
@@ -188,7 +188,7 @@ export class KeyedCluster {
     return statuses
   }
 
-  /** Visits the nodes until `during` has ended. */
+  /** Sends requests to the nodes until `during` has ended. */
   async underTraffic(nodes: readonly NodeProcess[], during: () => Promise<void>): Promise<Statuses> {
     const statuses: Statuses = {}
     let isOver = false
@@ -213,10 +213,10 @@ export class KeyedCluster {
   /** Waits until each node could start from its copy, and expects that a write through each counts all. */
   async settled(): Promise<void> {
     const { length } = this.nodes
-    for (const node of this.nodes) await untilDatastoreAnswers(node)
+    for (const node of this.nodes) await untilDatastoreResponds(node)
     // A restore may leave the head of the log as it was. A node that has a later change has loaded again.
     expect(await this.write(this.nodes[0] as NodeProcess)).to.match(/^201 /)
-    await untilWhole(this.nodes)
+    await untilAllNodesCounted(this.nodes)
     for (const node of this.nodes) expect(await this.write(node)).to.equal(`201 ${length}/${length}`)
   }
 
@@ -237,8 +237,8 @@ export async function takeReport(node: NodeProcess) {
   return JSON.parse(text)
 }
 
-/** Every caller got the status that the configuration demands. */
-export function expectRight({ allowed, banned, unknown }: Statuses): void {
+/** Every caller got the status that the configuration requires. */
+export function expectCorrectStatuses({ allowed, banned, unknown }: Statuses): void {
   const seen = [allowed, banned, unknown].map((counts) => Object.keys(counts ?? {}))
   expect(seen, JSON.stringify({ allowed, banned, unknown })).to.deep.equal([['200'], ['403'], ['401']])
 }

@@ -21,7 +21,7 @@ export interface TransportWorld {
   transport(cluster: string): Transport
   /** Address without a listener. */
   readonly nowhere: Address
-  /** Lets time pass until `isTrue()`, or fails with `claim`. */
+  /** Lets time pass until `isTrue()`, or fails with the message `claim`. */
   until(isTrue: () => boolean, claim: string): Promise<void>
   /** Lets time pass until the promise settles. */
   outcome<T>(promise: Promise<T>): Promise<T>
@@ -39,7 +39,7 @@ export interface TestNode {
   readonly ends: PeerEnd[]
   /** `from method params` of each notice. */
   readonly heard: string[]
-  /** Names of the nodes that it keeps out. */
+  /** Names of the nodes that it rejects. */
   dial(other: TestNode): Promise<Peer>
 }
 
@@ -110,7 +110,7 @@ export function transportSuite(
       return { a, b, toB, toA: b.peers[0] as Peer }
     }
 
-    it('introduces both nodes to each other', async () => {
+    it('exchanges the identities of both nodes when they connect', async () => {
       const { a, b, toA, toB } = await pair()
       expect(toB).to.deep.include({ name: 'b', life: 4, address: b.address })
       expect(toA).to.deep.include({ name: 'a', life: 3, address: a.address })
@@ -118,7 +118,7 @@ export function transportSuite(
       expect(a.transport.counts()).to.deep.include({ peers: 1, connections: 1, strangers: 0 })
     })
 
-    it('carries calls both ways, with the codes of errors', async () => {
+    it('carries calls both ways, including error codes', async () => {
       const { toA, toB } = await pair()
       for (const peer of [toA, toB]) {
         expect(await world.outcome(peer.call('echo', { x: [1, 'é'] }, patienceMs))).to.deep.equal({
@@ -164,7 +164,7 @@ export function transportSuite(
       expect(codeOf(await thrown(a.transport.dial(world.nowhere, patienceMs)))).to.equal('nothing-listens')
     })
 
-    describe('transport refuses', () => {
+    describe('transport rejects', () => {
       const refused = async (
         dialler: TestNode,
         other: TestNode,
@@ -251,7 +251,7 @@ export function transportSuite(
       expect([...a.ends, ...b.ends]).to.deep.equal([])
     })
 
-    it('treats a later generation as another node, and refuses earlier ones', async () => {
+    it('treats a later generation as another node, and rejects earlier ones', async () => {
       const { b, toA } = await pair()
       const later = await startNode(world, 'a', { life: 9 })
       await world.outcome(later.dial(b))

@@ -45,7 +45,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
     let world: DatastoreWorld
     let one: MeshDatastore
     let other: MeshDatastore
-    /** Head after the migrations. Tests count positions from here. */
+    /** The head of the log after the migrations. Tests count positions from here. */
     let start: Stamp
     const since = (position: number) => position - start.position
     beforeEach(async () => {
@@ -133,7 +133,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       await done(subscription.close())
     })
 
-    it('stamps reads with the head of the same snapshot, also without a row', async () => {
+    it('stamps reads with the log head of the same snapshot, also without a row', async () => {
       const { row, stamp } = await named('owner')
       const given = { consumer_id: row.id as string, key: 'k' }
       const { row: made, stamp: later } = await done(insertRow(one.store, credential, given))
@@ -185,7 +185,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       expect(made?.stamp.position).to.equal(last.at(-1)?.position)
     })
 
-    it('rolls back an exchange whose new row is refused', async () => {
+    it('rolls back an exchange whose new row is rejected', async () => {
       const { row } = await named('owner')
       await done(insertRow(one.store, credential, { consumer_id: row.id as string, key: 'old' }))
       const nobody = { consumer_id: '00000000-0000-4000-8000-000000000000', key: 'new' }
@@ -196,7 +196,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       ])
     })
 
-    it('refuses rows that violate constraints, without an event', async () => {
+    it('rejects rows that violate constraints, without an event', async () => {
       await named('taken')
       expect(await thrown(insertRow(one.store, consumer, { username: 'taken' }))).to.equal('already-exists')
       const nobody = { consumer_id: '00000000-0000-4000-8000-000000000000', key: 'k' }
@@ -211,7 +211,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       expect(await written()).to.have.length(1)
     })
 
-    it('distinguishes next events from another history and from pruned positions', async () => {
+    it('distinguishes following events from a diverged history and from pruned positions', async () => {
       await named('a')
       await named('b')
       const head = (await named('c')).stamp
@@ -228,7 +228,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       expect(await read(head.position, head.digest)).to.deep.equal([])
     })
 
-    it('finds out whether two stamps are in the log', async () => {
+    it('checks whether two stamps (position and digest) are in the log', async () => {
       const a = (await named('a')).stamp
       const b = (await named('b')).stamp
       const hasBoth = (...stamps: [Stamp, Stamp]) => done(other.log.hasBoth(...stamps))
@@ -292,7 +292,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
         status: 'alive',
         expired: false,
       })
-      // The image of a registration says that it is one: no life yet.
+      // A registration's row image is recognisable because it has no generation (`life`) yet.
       const images = (await written()).map(changeOf).map((change) => [change.operation, change.new?.life])
       expect(images).to.deep.equal([
         ['create', null],
@@ -300,7 +300,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       ])
     })
 
-    it('returns the state of a registration with each heartbeat, and the head, without an event', async () => {
+    it('returns the state of a registration with each heartbeat, and the log head, without an event', async () => {
       const life = (await done(one.registry.register(identity('a'), undefined))) as number
       const beat = async (whose: number) => (await done(one.registry.heartbeat('a', whose, 1))).state
       const head = await done(one.log.head())
@@ -332,7 +332,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       }
       const writeBack = (seen: SeenRegistration) => done(other.registry.writeBack(seen))
 
-      it('inserts it once, and only into another history of its own cluster', async () => {
+      it('inserts the row once, and only into another history of its own cluster', async () => {
         const seen = await lostRow('a', 5000)
         expect(await writeBack({ ...seen, cluster: 'another' })).to.equal(false)
         expect(await writeBack({ ...seen, stamp: start })).to.equal(false)

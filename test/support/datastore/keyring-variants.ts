@@ -1,4 +1,4 @@
-// Runs a suite twice: as it is, and on a datastore that seals its secrets. Callers must see no difference.
+// Runs a suite twice: as it is, and on a datastore that encrypts its secrets. Callers must see no difference.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { prepareKeyring, readKeyring } from '../../../src/datastore/keyring/keyring.ts'

@@ -153,7 +153,7 @@ export async function copyServer(from: string, to: string): Promise<void> {
   if (code !== 0) throw new Error(`cp -a ${from} ${to} ended with ${code}`)
 }
 
-/** Ends all servers of the run. Called by setup.ts. */
+/** Stops all servers of the run. Called by setup.ts. */
 export async function removeServers(): Promise<void> {
   await Promise.all([...run.servers].map((server) => server.remove()))
 }
@@ -281,7 +281,7 @@ async function memoryDir(): Promise<string | undefined> {
 }
 
 /**
- * Makes a directory for servers that is removed even if this process is killed.
+ * Creates a directory for servers that is removed even if this process is killed.
  * @param parent  default: a directory in memory if the machine has one, where an fsync costs nothing
  */
 export async function serverPlace(parent?: string): Promise<ServerPlace> {

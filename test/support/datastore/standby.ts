@@ -1,4 +1,4 @@
-// Makes a lagging hot standby of a server, and backups of its files.
+// Creates a lagging hot standby of a server, and backups of its files.
 import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'

@@ -117,7 +117,7 @@ export function storeSuite(form: string, open: () => Promise<OpenStore>): void {
       expect(await names()).deep.equal(['old'])
     })
 
-    it('returns the head and no rows if nothing matches', async () => {
+    it('returns the log head and no rows if nothing matches', async () => {
       const { stamp } = await write((rows) => rows.insert(consumer, { username: 'bob' }))
       const unmatched = await write(async (rows) => {
         const none = { username: 'none' }
@@ -136,7 +136,7 @@ export function storeSuite(form: string, open: () => Promise<OpenStore>): void {
       expect(written[0]?.row).deep.equal({ ...made[0]?.row, username: 'eve', custom_id: null })
     })
 
-    it('inserts rows at once, and names the one that violates a constraint', async () => {
+    it('inserts rows at once, and reports the row that violates a constraint', async () => {
       const made = (names: readonly string[]) =>
         names.map((username) => ({ username, custom_id: `id of ${username}` }))
       const { rows: written, stamp } = await write((rows) => rows.insertMany(consumer, made(['a', 'b', 'c'])))
@@ -204,7 +204,7 @@ export function gatewayStoreSuite(form: string, open: () => Promise<OpenStore>):
         (error) => error,
       )
 
-    it('name all values that exist together', async () => {
+    it('report all values of a violated multi-column unique constraint', async () => {
       expect(await failure((rows) => rows.insert(plugins, plugin))).deep.include({
         code: 'already-exists',
         values: { name: 'cors', route: id(2), service: null, consumer: null, consumer_group: null },
@@ -221,7 +221,7 @@ export function gatewayStoreSuite(form: string, open: () => Promise<OpenStore>):
       })
     })
 
-    it('cannot be deleted while routes refer to them, and take their plugins along', async () => {
+    it('cannot be deleted while routes refer to them, and cascade their deletion to their plugins', async () => {
       const remove = (rows: StoreTransaction) => rows.remove(services, { name: 'a' })
       expect(await failure(remove)).include({ code: 'still-referenced', table: 'gateway_routes' })
       await store.write(null, async (rows) => {
@@ -231,14 +231,14 @@ export function gatewayStoreSuite(form: string, open: () => Promise<OpenStore>):
       expect(await store.count(plugins)).equal(0)
     })
 
-    it('change their time of creation', async () => {
+    it('can have their creation time changed', async () => {
       const { rows: written } = await store.write(null, (rows) =>
         rows.update(services, { name: 'a' }, (row) => ({ ...row, id: id(7), created_at: 5 })),
       )
       expect(written[0]?.row).include({ id: id(1), created_at: 5 })
     })
 
-    it('are listed by id, also those with some tags alone', async () => {
+    it('are listed by id, also when filtered by tags', async () => {
       const tags = [['x'], ['x', 'y'], null, ['y'], ['z', 'x', 'y']]
       await store.write(null, (rows) =>
         rows.insertMany(consumers, tags.map((tags, n) => ({ id: id(n), username: `${n}`, tags })).reverse()),

@@ -19,7 +19,9 @@ export interface LogNode {
   stop(): Promise<void>
 }
 
-/** Without `listening`, it learns of events only from the head that it reads every `heartbeatIntervalMs`. */
+/**
+ * Without `listening`, it detects events only from the log head that it reads every `heartbeatIntervalMs`.
+ */
 export async function startNode(
   test: TestDatabase,
   {

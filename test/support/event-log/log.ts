@@ -10,7 +10,7 @@ import { eventDigest } from '../../../src/event-log/digest.ts'
 import { type LogEvent, parseChange, transactionsOf } from '../../../src/event-log/event.ts'
 import type { EventLog, Page, Subscriber } from '../../../src/event-log/event-log.ts'
 import type { TestDatabase } from '../datastore/postgres.ts'
-import { plainDatabase } from '../unguarded.ts'
+import { plainDatabase } from '../permissive-options.ts'
 
 export const parts = { clock: systemClock, random: systemRandom, logger: silentLogger }
 

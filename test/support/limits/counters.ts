@@ -11,7 +11,7 @@ export function batchesOf(queue: CounterQueue, clock: Clock) {
   return new UsedUpLimits((...args) => queue.count(...args), clock).count
 }
 
-/** Makes a worker's counters. Cluster counters are local, too, unless given. */
+/** Creates a worker's counters. Cluster counters are local, too, unless given. */
 export function testCounters({
   clock = systemClock,
   buffer = localCountersBuffer(1000),

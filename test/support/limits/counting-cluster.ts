@@ -1,5 +1,5 @@
 // Nodes whose rate limits count in one store, on simulated time. Plugins, workers' counters and the agents'
-// queues are the real ones; the store is the model, behind a network with faults.
+// queues are the real ones; the store is the reference model, behind a network with faults.
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { DatastoreAway, OutcomeUnknown } from '../../../src/datastore/postgres/errors.ts'
 import { type CountAll, CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
@@ -16,8 +16,8 @@ export type Path = 'postgres' | 'data plane' | 'redis'
 
 export interface Fault {
   /**
-   * A store that is `slow` takes 700 ms, and one that `hangs` answers when the fault ends. One that is `away`
-   * refuses connections. A `lossy` network loses each batch or its reply.
+   * A store that is `slow` takes 700 ms, and one that `hangs` responds when the fault ends. One that is
+   * `away` refuses connections. A `lossy` network loses each batch or its reply.
    */
   readonly kind: 'slow' | 'hangs' | 'away' | 'lossy'
   readonly from: number
@@ -27,7 +27,7 @@ export interface Fault {
 export const redisTimeoutMs = 1000
 
 /** Returns a seeded source of numbers from 0 to below 1. */
-export function chanceFrom(seed: number): () => number {
+export function seededFractions(seed: number): () => number {
   let state = seed
   return () => {
     state = (state * 48_271) % 2_147_483_647
@@ -44,11 +44,11 @@ export class CountingCluster {
   readonly #chance: () => number
   readonly #controlPlane = this.#queueFor((requests) => this.#count(requests))
 
-  /** @param chance  returns a number from 0 to below 1 */
-  constructor(startsAt: number, faults: readonly Fault[], chance: () => number) {
+  /** @param random  returns a number from 0 to below 1 */
+  constructor(startsAt: number, faults: readonly Fault[], random: () => number) {
     this.clock.advance(startsAt)
     this.#faults = faults
-    this.#chance = chance
+    this.#chance = random
   }
 
   /** Returns the hosts of the node's workers. */

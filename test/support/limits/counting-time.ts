@@ -1,11 +1,10 @@
-// Cluster counters take their windows from the clock of Postgres. A test that counts by it would fail when an
-// hour or a day ends between two of its requests.
+// Cluster counters take their windows from the Postgres clock. A test that uses them would fail if an hour or
+// a day ended between two of its requests.
 import type { TestDatabase } from '../datastore/postgres.ts'
 
 /**
- * Stops the time of the function that counts calendar periods, by a `clock_timestamp` that hides the built-in
- * one.
- * @returns  a function that lets the time run again
+ * Freezes the clock of the SQL function that counts calendar periods, by shadowing the built-in
+ * `clock_timestamp`.\n@returns  a function that unfreezes the clock
  */
 export async function freezeCountingTime(test: TestDatabase): Promise<() => Promise<unknown>> {
   await test.query(`

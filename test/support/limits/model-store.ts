@@ -1,4 +1,5 @@
-// A store of counts that keeps every call with its time, and derives each answer from that history.
+// A reference model of a rate limit counter store. It records every call with its time, and derives each
+// result from that history.
 import { type Period, periods, windowEndsAt, windowStartsAt } from '../../../src/base/calendar.ts'
 import { partMsOf, usedOf, windowParts } from '../../../src/base/window-count.ts'
 import {
@@ -10,7 +11,7 @@ import {
 
 export class ModelStore {
   #calls = new Map<string, { at: number; times: number }[]>()
-  /** The last number of each sender, and the time of the last correction of each identifier. */
+  /** The last serial number of each sender, and the time of the last correction of each identifier. */
   #markers = new Map<string, number>()
   #epoch = 1
 
@@ -19,7 +20,9 @@ export class ModelStore {
     return [...new Set(this.#calls.keys().map((key) => key.split('|')[0] as string))]
   }
 
-  /** Returns the calls from `from` until before `to`. Each period and each size has its own. */
+  /**
+   * Returns the number of calls in [`from`, `to`). Each period and each window size is counted separately.
+   */
   sum(identifier: string, from: number, to: number, size: number | Period): number {
     const calls = this.#callsOf(identifier, size)
     return calls.reduce((sum, { at, times }) => sum + (at >= from && at < to ? times : 0), 0)
@@ -45,7 +48,9 @@ export class ModelStore {
     this.#epoch++
   }
 
-  /** Restores the counter if the store has lost data, and counts the request unless it has done so before. */
+  /**
+   * Restores the counter if the store has lost data, and counts the request unless it was already counted.
+   */
   answer(request: CountRequest, now: number, countsAll = true): CountResult {
     const { identifier, serial } = request
     this.#restore(request, now)

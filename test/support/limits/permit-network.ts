@@ -1,11 +1,12 @@
-// The `PermitState`s of several nodes, with a network whose every step the test chooses.
+// A simulated cluster for concurrency limits: the `PermitState` of several nodes, on a network where the test
+// controls each message delivery.
 import type { Decision } from '../../../src/limits/concurrency/ledger.ts'
 import type { PermitMessage } from '../../../src/limits/concurrency/message.ts'
 import { PermitState } from '../../../src/limits/concurrency/permit-state.ts'
 import { View } from '../../../src/limits/concurrency/view.ts'
 import type { PermitOptions } from '../../../src/plugins/api/shipped.ts'
 
-export interface TestClaim extends Omit<PermitOptions, 'waitMs'> {
+export interface TestSlotRequest extends Omit<PermitOptions, 'waitMs'> {
   readonly id: number
   readonly node: string
   status: Decision | 'waiting' | 'released'
@@ -14,10 +15,10 @@ export interface TestClaim extends Omit<PermitOptions, 'waitMs'> {
 
 export class PermitNetwork {
   readonly nodes = new Map<string, PermitState>()
-  readonly claims: TestClaim[] = []
-  /** Called before a grant counts. */
-  onGrant: (claim: TestClaim) => void = () => {}
-  /** Messages under way, by `from>to`. */
+  readonly claims: TestSlotRequest[] = []
+  /** Called just before a slot request is marked as granted. */
+  onGrant: (claim: TestSlotRequest) => void = () => {}
+  /** Messages in flight, keyed by `from>to`. */
   readonly #wires = new Map<string, PermitMessage[]>()
   readonly #cut = new Set<string>()
   #nowMs = 0
@@ -38,7 +39,7 @@ export class PermitNetwork {
     return this.nodes.get(name) as PermitState
   }
 
-  /** The others learn of the node with `learn`. */
+  /** Adds a node. The other nodes see it only after `learn` has updated their view. */
   join(name: string): void {
     this.#start(name, this.names)
   }
@@ -49,7 +50,7 @@ export class PermitNetwork {
     for (const other of this.names) this.disconnect(other, name)
   }
 
-  /** Gives the nodes the true view. */
+  /** Updates the membership view of these nodes to the actual list of nodes. */
   learn(...names: string[]): void {
     for (const name of names) this.node(name).setView(new View(name, this.names))
   }
@@ -58,25 +59,25 @@ export class PermitNetwork {
     this.#setConnection(one, other, 'add')
   }
 
-  /** Replaces the connection, and loses the messages of the former one. */
+  /** Replaces the connection, and loses the messages of the previous one. */
   connect(one: string, other: string): void {
     this.#setConnection(one, other, 'delete')
   }
 
-  claim(node: string, ask: Partial<PermitOptions> = {}): TestClaim {
+  claim(node: string, ask: Partial<PermitOptions> = {}): TestSlotRequest {
     const usual = { key: 'key', conn: 1, burst: 0, policy: 'cluster', status: 'waiting' } as const
-    const claim: TestClaim = { ...usual, ...ask, id: this.claims.length, node }
+    const claim: TestSlotRequest = { ...usual, ...ask, id: this.claims.length, node }
     this.claims.push(claim)
     this.node(node).claim(claim.id, claim)
     return claim
   }
 
-  release(claim: TestClaim): void {
+  release(claim: TestSlotRequest): void {
     claim.status = 'released'
     this.nodes.get(claim.node)?.release(claim.id)
   }
 
-  held(key = 'key'): TestClaim[] {
+  held(key = 'key'): TestSlotRequest[] {
     return this.claims.filter((claim) => claim.key === key && claim.status === 'granted')
   }
 
@@ -85,13 +86,13 @@ export class PermitNetwork {
     this.node(to).receive(from, this.#wires.get(wire)?.shift() as PermitMessage)
   }
 
-  /** @param slow  a node that reads nothing */
+  /** @param slow  a node whose incoming messages stay undelivered */
   deliverAll(slow?: string): void {
     const next = () => this.busyWires.find((wire) => !wire.endsWith(`>${slow}`))
     for (let wire = next(); wire; wire = next()) this.deliverOne(wire)
   }
 
-  /** Ticks at the start and at the end of the time. */
+  /** Advances the clock by `ms`, and ticks each node before and after. */
   pass(ms: number): void {
     for (const step of [0, ms]) {
       this.#nowMs += step
@@ -117,7 +118,7 @@ export class PermitNetwork {
         this.#wires.set(wire, [...(this.#wires.get(wire) ?? []), structuredClone(message)])
       },
       onDecision: (id, status, isFromShare) => {
-        const claim = this.claims[id] as TestClaim
+        const claim = this.claims[id] as TestSlotRequest
         if (claim.status !== 'waiting') throw new Error(`claim ${id} is ${claim.status}, and got ${status}`)
         if (status === 'granted') this.onGrant(claim)
         Object.assign(claim, { status, isFromShare })

@@ -1,4 +1,5 @@
-// Postgres, Redis and the counters in memory have arithmetic of their own. They must count as the model does.
+// Postgres, Redis and the in-memory counters each implement the rate limit arithmetic. These checks compare
+// them with the reference model, `ModelStore`.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import {
@@ -8,7 +9,7 @@ import {
   noEpoch,
 } from '../../../src/plugins/kit/limits/batch.ts'
 import { windowCounterOf, windowCountsOf } from '../../../src/plugins/kit/limits/window-batch.ts'
-import { askFor } from './counting-suite.ts'
+import { countRequestFor } from './counting-suite.ts'
 import { ModelStore } from './model-store.ts'
 
 /** Counts with the store's clock set to `nowMs`. */
@@ -20,16 +21,16 @@ export function expectWindowAgreement(countAt: CountAt): Promise<void> {
     { seconds: 3001, limit: 50 },
   ]
   const counter = windowCounterOf({ key: 'ann', windows, slides: true })
-  // Half of the steps fall exactly on the edge of a part of the first window.
+  // Half of the steps fall exactly on a bucket boundary of the first window.
   const stepsMs = [0, 0, 50, 50, 100, 150, 300, 800, 1700].map((seconds) => seconds * 1000)
   return expectAgreement(countAt, counter, stepsMs, [0, 0, 1, 100_000, 250_000, 800_000], (result) =>
-    // No limit reads the marks of a window that has ended.
+    // No limit reads the buckets of a window that has ended.
     windowCountsOf(counter.sizes, result).map((count) => (count.leftMs > 0 ? count : count.current)),
   )
 }
 
 export function expectPeriodAgreement(countAt: CountAt): Promise<void> {
-  const { table, api, identifier } = askFor({})
+  const { table, api, identifier } = countRequestFor({})
   const counter = { table, api, identifier, limits: [null, 20, 150, null, null, 1e9] }
   const stepsMs = [0, 0, 500, 10_000, 30_000, 60_000, 130_000, 1_800_000]
   return expectAgreement(countAt, counter, stepsMs, [0, 0, 1, 20_000, 60_000], ({ used, leftMs }) =>
@@ -38,15 +39,17 @@ export function expectPeriodAgreement(countAt: CountAt): Promise<void> {
 }
 
 /**
- * A floor raises a lower count once, and leaves a higher one alone. One with a later correction replaces the
- * count, and one with an earlier correction is ignored. A request with a known serial counts nothing.
- * @param count  counts at the present time, and applies each floor
+ * Checks how a store applies the lower bound (`floor`) that a request carries to restore lost counts. The
+ * bound raises a lower count once, and leaves a higher count alone. A bound with a later correction time
+ * replaces the count, and a bound with an earlier one is ignored. A request with a known serial number is not
+ * counted again.
+ * @param count  counts at the current time, and applies each lower bound
  */
-export async function expectRaising(
+export async function expectLowerBoundsApplied(
   count: (request: CountRequest) => Promise<CountResult>,
   shape: 'periods' | 'sizes',
 ): Promise<void> {
-  const { table, api, identifier } = askFor({})
+  const { table, api, identifier } = countRequestFor({})
   const windows = [{ seconds: 315_360_000, limit: 1000 }]
   const hasSizes = shape === 'sizes'
   const counter = hasSizes
@@ -71,7 +74,7 @@ export async function expectRaising(
   expect(numbered).deep.equal([56, 56, 56, 59])
 }
 
-/** @param agesMs  how long ago calls have arisen; at most the shortest window */
+/** @param agesMs  how long ago the calls were made; at most the shortest window */
 async function expectAgreement(
   countAt: CountAt,
   counter: Counter,
@@ -80,7 +83,7 @@ async function expectAgreement(
   shown: (result: CountResult) => unknown,
 ): Promise<void> {
   const model = new ModelStore()
-  // The steps pass the end of a year.
+  // The steps cross the end of a year.
   let nowMs = Date.parse('2023-12-31T22:00:00Z')
   const calls = fc.record({ ageMs: fc.constantFrom(...agesMs), wanted: fc.nat(15), forced: fc.nat(2) })
   const steps = fc.tuple(fc.constantFrom(...stepsMs), fc.array(calls, { minLength: 1, maxLength: 3 }))

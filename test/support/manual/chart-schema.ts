@@ -1,5 +1,5 @@
-// The schema of the Helm chart's values. It takes the names of settings from their table, so Helm refuses a
-// misspelt one.
+// The schema of the Helm chart's values. It takes the names of settings from the settings table, so Helm
+// rejects a misspelt name.
 import type { Json, JsonObject } from '../../../src/base/json.ts'
 import { settings, settingsList } from '../../../src/settings/settings.ts'
 
@@ -14,7 +14,7 @@ const textsByName = { type: 'object', additionalProperties: text }
 const port = { type: 'integer', minimum: 1, maximum: 65535 }
 const countOrPercentage = { type: ['integer', 'string'] }
 
-/** The API server checks the content of these parts of a manifest. */
+/** The Kubernetes API server checks the content of these parts of a manifest. */
 const part = { type: 'object' }
 const parts = { type: 'array', items: part }
 
@@ -40,7 +40,7 @@ function gatewayValues(): JsonObject {
   const key = { ...table({ name: text, key: text }), required: ['name', 'key'] }
   return {
     role: { enum: [...settings.role.choices] },
-    settings: tableOfNames(openSettings()),
+    settings: tableOfNames(nonSecretSettings()),
     secrets: table({
       postgresPassword: key,
       postgresUrl: key,
@@ -119,7 +119,7 @@ function podValues(): JsonObject {
   return {
     image: table({
       repository: text,
-      // A fraction stays refused, because YAML reads 1.10 as 1.1.
+      // Fractional numbers are rejected, because YAML reads 1.10 as 1.1.
       tag: { type: ['string', 'integer'], minimum: 1 },
       digest: { ...text, pattern: '^(sha256:[0-9a-f]{64}|sha512:[0-9a-f]{128})?$' },
       pullPolicy: { enum: ['Always', 'IfNotPresent', 'Never'] },
@@ -152,14 +152,14 @@ function podValues(): JsonObject {
 }
 
 /** Secrets are left out, because everyone with the right to read pods can read their variables. */
-function openSettings(): string[] {
+function nonSecretSettings(): string[] {
   return settingsList
     .filter(([, { secret, type }]) => !secret && type !== 'ignored')
     .map(([name]) => name)
     .filter((name) => !ownedByChart.test(name))
 }
 
-/** Nests `a.b` under `a`. Any value passes, since the node checks values at its start. */
+/** Nests `a.b` under `a`. Any value passes, since the node checks values at startup. */
 function tableOfNames(names: readonly string[]): JsonObject {
   const groups = Map.groupBy(names, (name) => name.split('.')[0] as string)
   const members = [...groups].map(([first, group]): [string, Json] => {

@@ -1,5 +1,6 @@
 // The behaviours of Kong 0.8 that its own specs assert, by the numbers that test names cite:
-// `[contract 7, 12-14]`. The list has only subjects: the tests themselves define the behaviour.
+// `[contract 7, 12-14]`. The list only gives the topic of each group: the tests themselves define the
+// behaviour.
 
 export interface ContractLines {
   readonly from: number

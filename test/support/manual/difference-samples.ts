@@ -1,5 +1,6 @@
-// Accounts for each entry of docs/reference/kong-differences.md, which is identified by a phrase. An entry
-// either has an entity that the import reports, or a reason why no stored entity reveals it.
+// Covers each entry of docs/reference/kong-differences.md, identified by a phrase from its text. Each entry
+// has either a sample entity that the import reports, or a reason why no stored entity can reveal the
+// difference.
 import type { JsonObject } from '../../../src/base/json.ts'
 import { kongConfigs } from '../node/kong-rows.ts'
 import { validatorConfigs } from '../plugins/validator-configs.ts'
@@ -236,7 +237,7 @@ export const reported: readonly (readonly [Sample, finding: string, ...phrases: 
   ],
 ]
 
-/** Entities that come close to a difference, but have none. */
+/** Entities that resemble a sample with a difference, but must not be reported. */
 export const unaffected: readonly Sample[] = [
   service('http'),
   service('https', { tls_verify: true }),
@@ -252,7 +253,7 @@ export const unaffected: readonly Sample[] = [
   edits({ add: { headers: ['X-A:a_b:'] }, remove: { headers: ['X-B'] } }),
 ]
 
-/** The phrases of the other entries, by the reason why they have no sample. */
+/** The phrases of the entries without a sample, grouped by the reason why they have none. */
 export const unsampled: Readonly<Record<string, readonly string[]>> = {
   'it needs several rows, and kong-import.test.ts has its warning': [
     'rejects all connections',

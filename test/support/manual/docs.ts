@@ -1,4 +1,4 @@
-// Writes the pages that are generated from code: `npm run docs`. tidy.test.ts fails if one is outdated.
+// Writes the pages that are generated from code: `npm run docs`. tidy.test.ts fails if one is stale.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Family } from '../../../src/features/metrics/metrics-snapshot.ts'
@@ -176,7 +176,7 @@ function kong08Page(): string {
   )
 }
 
-/** The metrics per API, route and service get one text, so that they share a row. */
+/** The metrics per API, route and service get the same help text, so that they share a row. */
 function sharedHelp({ help }: Pick<Family, 'help'>): string {
   return help.replace(/ per (API|route(?! without)|service)\b/, ' per entity')
 }
@@ -275,8 +275,8 @@ function cell(text: string): string {
 }
 
 /**
- * Which tests cite which line.
- * @throws {Error} when a citation can't be read, or cites a number that there is not
+ * Returns the test files that cite each contract line.
+ * @throws {Error} if a citation is malformed, or cites a number that does not exist
  */
 export function coverage(tests: readonly Source[]): Map<number, string[]> {
   const covered = new Map<number, string[]>()
@@ -313,7 +313,7 @@ function range(from: number, to: number): number[] {
   return Array.from({ length: to - from + 1 }, (_, i) => from + i)
 }
 
-/** 1, 2, 3, 7 as `1–3, 7`. */
+/** Formats 1, 2, 3, 7 as `1–3, 7`. */
 function inRanges(lines: readonly number[]): string {
   const ranges: [number, number][] = []
   for (const line of lines) {

@@ -1,4 +1,4 @@
-// The reference of all entities, made from their declarations.
+// Generates the manual's entity reference from the entity declarations.
 import { isDeepStrictEqual } from 'node:util'
 import type { EntityApi } from '../../../src/admin/kong3/entity-api.ts'
 import { entityRoutes } from '../../../src/admin/kong3/entity-routes.ts'
@@ -17,13 +17,13 @@ const { entities } = new GatewayModel({
   random: systemRandom,
 })
 
-/** Only their paths are read, so no handler needs the API. */
+/** Only the paths of these routes are read, so their handlers need no real Admin API. */
 const routes = entityRoutes({} as EntityApi, entities)
 
-/** Most readers look for these. The others follow in alphabetical order. */
+/** The entities that most readers look for. The rest follow in alphabetical order. */
 const first = ['services', 'routes', 'consumers', 'plugins', 'upstreams', 'targets', 'certificates', 'snis']
 
-/** Plugins keep their own state in these, so users neither write nor read them. */
+/** Plugins keep their own state in these entities, so users neither write nor read them. */
 const internal = ['acme_accounts', 'acme_challenges', 'acme_orders', 'oauth2_authorization_codes']
 
 export function entitiesPage(): string {

@@ -1,4 +1,4 @@
-// Reads the commands of docs/reference/erasure.md, so that tests run what the manual says.
+// Reads the commands of docs/reference/erasure.md, so that tests run exactly the documented commands.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../sources.ts'

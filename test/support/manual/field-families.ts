@@ -1,5 +1,5 @@
-// Fields whose descriptions differ only in a word that their names have, such as the six periods of a limit.
-// A form shows each field alone, but the manual explains such a family once.
+// A family is a group of fields whose descriptions differ only in a word from their names, such as the six
+// periods of a limit. A form shows each field separately, but the manual explains a family once.
 
 const families: readonly (readonly [paths: RegExp, meaning: string])[] = [
   [

@@ -3,13 +3,10 @@ import { isObject, type Json } from '../../../src/base/json.ts'
 import type { Field, Fields } from '../../../src/model/schema.ts'
 import { familyMeaning } from './field-families.ts'
 
-/** A field with its name. Dots stand between records, and `[]` for each element of a list. */
+/** A field with its path. Dots separate nested records, and `[]` stands for each element of a list. */
 export type NamedField = readonly [path: string, field: Field, optionalRecord?: string]
 
-/**
- * Returns the fields that hold values: the members of records stand in their place. Former names are left
- * out.
- */
+/** Returns the leaf fields: each record is replaced by its members. Previous names of fields are left out. */
 export function leavesOf(fields: Fields, prefix = ''): NamedField[] {
   return Object.entries(fields).flatMap(([name, field]): NamedField[] => {
     const path = prefix + name
@@ -28,8 +25,8 @@ export function leavesOf(fields: Fields, prefix = ''): NamedField[] {
 }
 
 /**
- * Fields that differ only in their names share a row. Those of records stay together, unless they are in a
- * family. Fields without effect get no rows, but one line below the table.
+ * Fields that differ only in their names share a row. The fields of a record stay together, unless they are
+ * in a family (field-families.ts). Fields without effect get no rows, but one line below the table.
  */
 export function fieldTable(fields: readonly NamedField[]): string {
   const { used = [], unused = [] } = Object.groupBy(fields, ([, { isWithoutEffect }]) =>
@@ -56,7 +53,7 @@ export function fieldTable(fields: readonly NamedField[]): string {
 
 const noEffect = 'Has no effect: '
 
-/** Names the whole record if no field in it has an effect. */
+/** Returns the path of the enclosing record if no field in it has an effect. */
 function shortPath(path: string, used: readonly NamedField[]): string {
   const [record = path] = path.split('.')
   return used.some(([other]) => other.startsWith(`${record}.`)) ? path : record
@@ -100,7 +97,7 @@ function defaultOf({ default: usual, required, auto, elements }: Field, optional
   return usual.length === elements?.one_of?.length ? 'all' : inCode(usual)
 }
 
-/** Records, such as metrics, are known by their name. */
+/** Records, such as metrics, are shown by their name. */
 export function inCode(values: readonly Json[]): string {
   return values.map((value) => `\`${isObject(value) ? value.name : value}\``).join(', ')
 }

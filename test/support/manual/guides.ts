@@ -1,4 +1,4 @@
-// Sorts the pages of docs/guides by the set-up that each one names. A test follows it on that set-up.
+// Groups the pages of docs/guides by the setup that each requires. A test runs each guide on that setup.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../sources.ts'
@@ -9,7 +9,10 @@ export const allGuides = readdirSync(join(root, 'docs/guides'))
 /** test/clients/production.test.ts follows these guides on its three nodes. */
 export const guidesForProduction = ['upgrade.md', 'backup.md', 'lost-database.md']
 
-/** Followed by production, vault-agent, zones/guide, plugin-servers, postgres-upgrade and aws-guides. */
+/**
+ * These guides have dedicated tests: production, vault-agent, zones/guide, plugin-servers, postgres-upgrade
+ * and aws-guides.
+ */
 const guidesWithOwnTest = [
   'nodes.md',
   'vault.md',
@@ -20,7 +23,7 @@ const guidesWithOwnTest = [
   'managed-postgres.md',
 ]
 
-/** No test follows terraform.md, since its provider comes from no registry that the tests use. */
+/** No test follows terraform.md, since its provider is not in any registry that the tests use. */
 const untestedGuides = ['terraform.md']
 
 const others = allGuides.filter(

@@ -1,4 +1,4 @@
-// Makes the tables and lists of docs/reference/kong-variables.md from the table of Kong's variables.
+// Generates the tables and lists of docs/reference/kong-variables.md from the table of Kong's variables.
 
 import {
   differingStreamDirectives,

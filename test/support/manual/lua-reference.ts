@@ -1,4 +1,5 @@
-// Makes docs/reference/lua-reference.md from the declarations that the runtime and `troop plugin check` read.
+// Generates docs/reference/lua-reference.md from the declarations that the runtime and `troop plugin check`
+// read.
 import { luaLibraries } from '../../../src/plugins/lua/libraries.ts'
 import { absentMembers } from '../../../src/plugins/lua/pdk/absent-members.ts'
 import { variableNames } from '../../../src/plugins/lua/pdk/ngx-variables.ts'

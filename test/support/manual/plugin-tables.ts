@@ -1,4 +1,4 @@
-// The parts of the pages about plugins that are made from the configuration of the plugins.
+// Generates the parts of the manual's plugin pages that come from the plugins' configuration schemas.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { groupPlugins } from '../../../src/admin/ui/forms/plugin-groups.ts'
@@ -51,7 +51,10 @@ export function pluginLink(name: string): string {
   return name in hostPages ? `plugins/${hostPages[name]}.md#${name}` : `plugins/${name}.md`
 }
 
-/** The pages of plugins: text and example stay, and what is below the heading comes from the schema. */
+/**
+ * The plugin pages. Text and example are written by hand; the part below the fields heading is generated from
+ * the schema.
+ */
 export const pluginPages = gatewayPlugins
   .filter(({ name }) => !(name in hostPages))
   .map(({ name }) => ({
@@ -80,7 +83,9 @@ function readPage(name: string): string {
   return existsSync(path) ? readFileSync(path, 'utf8') : `# ${name}\n\n`
 }
 
-/** Fills the overview: the groups, the order in which plugins run, and the fields that several have. */
+/**
+ * Fills the overview: the groups, the order in which plugins run, and the fields that several plugins share.
+ */
 export function pluginsPage(page: string): string {
   const plugins = gatewayPlugins.toSorted((one, other) => other.priority - one.priority)
   const filled = fillBlock(
@@ -122,7 +127,7 @@ function fieldsSection(plugin: string): string {
   })
   const leaves = own.flatMap(([name, field]) => {
     const all = leavesOf({ [name]: field })
-    // These have the fields of ai-proxy's first provider, as their help says.
+    // These fields repeat the fields of ai-proxy's first provider, as their help text states.
     if (name === 'fallbacks' || name === 'llm') return [[name, field] as const]
     const group = groupNamed(name)
     if (!group) return all

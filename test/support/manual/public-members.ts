@@ -1,4 +1,4 @@
-// The members of the plugin interface that a user meets, read from the text of its files.
+// Lists the public members of the plugin interface, by reading its source files as text.
 import { readSources, withoutComments } from '../sources.ts'
 
 const interfaceFiles =
@@ -26,7 +26,10 @@ export function publicMembers(): Map<string, string[]> {
   return members
 }
 
-/** Returns `Type.member` for each member that no chapter has as code while it also names the type. */
+/**
+ * Returns `Type.member` for each member that is undocumented: no chapter mentions both the type and, as code,
+ * the member.
+ */
 export function undocumented(members: ReadonlyMap<string, readonly string[]>, manual: string): string[] {
   const chapters = manual.split(/^## /m).map((chapter) => {
     const spans = chapter.replace(/```.*?```/gs, '').match(/`[^`]+`/g) ?? []

@@ -1,6 +1,6 @@
 // Follows a page of the manual as a reader would: it writes the files, runs the commands, and compares their
-// output. A block `sh` has commands, and a block `console` only shows some. Any other block is a file, whose
-// name ends the text before it or is its first comment. Blocks for troop.yml add settings.
+// output. `sh` blocks are run, and `console` blocks are skipped. Any other block is a file, whose name is at
+// the end of the preceding text or in its first comment. Blocks for troop.yml add settings.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -18,23 +18,24 @@ export interface ReaderOptions {
   /** The folder in which the reader works. */
   readonly dir: string
   readonly env: NodeJS.ProcessEnv
-  /** The words that run a command on the reader's machine. Default: it runs on this one. */
+  /** The command prefix that runs a command on the reader's machine. Default: commands run locally. */
   readonly through?: readonly string[]
-  /** Gives a page the addresses and folders of the test. */
+  /** Replaces the addresses and folders in a page with those of the test. */
   readonly localize: (page: string) => string
-  /** Adds settings to troop.yml. A set-up without that file lacks this. */
+  /** Adds settings to troop.yml. Undefined for a setup without that file. */
   readonly configure?: (settings: JsonObject) => Promise<void>
 }
 
-/** Ends a page's shell loop if its condition never holds. */
+/** Time limit that ends a page's shell loop if its condition never holds. */
 const commandMsMax = 120_000
-/** Takes the variables that a page sets from one shell to the next. */
+/** This file carries the variables that a page sets from one shell to the next. */
 const variablesFile = '.variables'
 
 /**
- * The test has no other users, no systemd and no newer package. `systemctl` acts as the manual's unit does.
+ * Fake commands, since the test has no other users, no systemd and no newer package. `systemctl` behaves like
+ * the manual's systemd unit.
  */
-const standIns = `
+const fakeCommands = `
   troop() { '${process.execPath}' '${troopProgram}' "$@"; }
   sudo() { if [ "$1" = -u ]; then shift 2; fi; "$@"; }
   systemctl() { troop quit; if [ "$1" = restart ]; then troop start; fi; }
@@ -47,7 +48,7 @@ export class Reader {
     this.#options = options
   }
 
-  /** @param page  a path from docs/guides */
+  /** @param page  a path relative to docs/guides */
   async follow(page: string): Promise<void> {
     const whole = readPage(page)
     expect(whole).to.include('```sh\n')
@@ -81,7 +82,7 @@ export class Reader {
   /** Resolves with standard output and standard error. Each command must succeed. */
   async run(commands: string): Promise<string> {
     const [program, ...words] = [...(this.#options.through ?? []), 'bash']
-    const child = spawn(program, [...words, '-euc', `exec 2>&1${standIns}\n${commands}`], {
+    const child = spawn(program, [...words, '-euc', `exec 2>&1${fakeCommands}\n${commands}`], {
       cwd: this.#options.dir,
       env: this.#options.env,
       timeout: commandMsMax,
@@ -89,7 +90,7 @@ export class Reader {
     })
     const [output, [code]] = await Promise.all([text(child.stdout), once(child, 'close')])
     expect(code, `${commands}\n${output}`).to.equal(0)
-    // The sources, which run if a file is tested alone, print their commands with npm.
+    // If a test file runs alone, Troop runs from source, and prints its commands in the `npm run` form.
     return output.replace(/npm --prefix .+? run -s troop --/g, 'troop')
   }
 
@@ -102,7 +103,7 @@ export class Reader {
   }
 }
 
-/** @param page  a path from docs/guides */
+/** @param page  a path relative to docs/guides */
 export function readPage(page: string): string {
   return readFileSync(join(root, 'docs/guides', page), 'utf8')
 }

@@ -1,4 +1,4 @@
-// The part of docs/reference/configuration.md in which each setting has a heading.
+// Generates the part of docs/reference/configuration.md that has a section for each setting.
 import type { Setting } from '../../../src/settings/setting.ts'
 import { environmentName, settingsList } from '../../../src/settings/settings.ts'
 import { inCode } from './field-table.ts'
@@ -22,7 +22,10 @@ const typeNames: Readonly<Record<Setting['type'], string>> = {
   ignored: 'any',
 }
 
-/** `isReloadable` in src/settings/config.ts decides about these settings by their old and new values. */
+/**
+ * `isReloadable` in src/settings/config.ts decides from the old and new values whether these settings can be
+ * reloaded.
+ */
 const partlyReloaded: Readonly<Record<string, string>> = {
   'postgres.url': '`troop reload` if only the user or password changes, otherwise restart the node',
   'postgres.read_url': '`troop reload` if only the user or password changes, otherwise restart the node',

@@ -1,4 +1,5 @@
-// Files of a deployment with the marker in every field that the history masks, and in variables.
+// Configuration files for leak tests. They have the secret marker (marked-secrets.ts) in every field that the
+// history masks, and in variables.
 import { stringify } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { markedEntities, markedPlugins } from '../../system/keyring/marked-entities.ts'
@@ -51,7 +52,7 @@ export function markedRelease(release: number, url: string): string {
 
 const identities = new Set(['id', 'name', 'username', 'client_id', 'host', 'consumer', 'service'])
 
-/** Has variables in fields that are no secrets otherwise, and a warning that quotes one. */
+/** Has variables in fields that are not normally secret, and a warning that quotes one. */
 export const filledFile = fileOf({
   services: [
     {
@@ -69,8 +70,8 @@ export const filledFile = fileOf({
   ],
 })
 
-/** Its errors quote a variable, and secrets that the file itself has. */
-export const faultyFile = fileOf({
+/** An invalid file. Its errors quote a variable, and secrets that are written in the file itself. */
+export const invalidFile = fileOf({
   services: [{ name: 'faulty', host: 'a.test', port: variable('TOKEN'), path: `x${variable('TOKEN')}` }],
   plugins: [
     { name: 'request-transformer', config: { add: { headers: [`X-Key:${marker}$(`], body: `a:${marker}` } } },

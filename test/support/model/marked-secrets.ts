@@ -1,8 +1,9 @@
-// A configuration in which every kind of secret contains a marker.
+// A configuration in which every kind of secret contains a marker string, so that tests can search any output
+// for leaks.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { certificate, certificateKey } from '../network/certificate.ts'
-import type { Answer } from '../node/node-process.ts'
+import type { TestResponse } from '../node/node-process.ts'
 
 export const marker = 'hushhush'
 
@@ -16,7 +17,7 @@ export function showsSecret(text: string): boolean {
   return secretForms.some((form) => text.includes(form))
 }
 
-/** @param word  stands in each secret */
+/** @param word  the string that each secret contains */
 export function markedFile(word = marker): JsonObject {
   const edits = { headers: [`Authorization:${word}`], querystring: [`token:${word}`], body: [`a:${word}`] }
   const redis = { host: 'redis.test', username: word, password: word }
@@ -78,11 +79,11 @@ export function markedFile(word = marker): JsonObject {
   }
 }
 
-type Ask = (request: string, body?: JsonObject) => Promise<Answer>
+type Ask = (request: string, body?: JsonObject) => Promise<TestResponse>
 
 const secrets = { access_token: `${marker}-access`, refresh_token: `${marker}-refresh`, expires_in: 0 }
 
-/** Adds what a file cannot have: tokens, a key that no file has named, and the rows of Kong 0.8. */
+/** Adds what a file cannot have: tokens, a key that appears in no file, and the rows of Kong 0.8. */
 export async function addMarkedRows(gateway: Ask, apis: Ask): Promise<void> {
   await addMarkedTokens(gateway)
   await addMarkedApis(apis)

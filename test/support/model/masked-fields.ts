@@ -1,5 +1,5 @@
-// Finds in the declarations of both models each field that a token which can only read sees masked, wholly or
-// in part. It asks the masks themselves, and knows nothing of the keyring.
+// Lists each field, of Kong 3 and Kong 0.8 entities and plugins, that is fully or partly masked for a
+// read-only token. It calls the masking functions themselves, and is independent of the keyring.
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Json, JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
@@ -19,11 +19,11 @@ export interface MaskedField {
   readonly table: string
   /** Set for a field of a plugin's `config`. */
   readonly plugin?: string
-  /** Begins with the column. */
+  /** The path of the field, starting with the column name. */
   readonly path: readonly string[]
 }
 
-/** A path, and a row that has a text there alone. */
+/** A path, and a row that has a string at only that path. */
 type Probe = readonly [path: readonly string[], row: JsonObject]
 
 /** Some masks hide only the value of a pair, or the query of a URL. */

@@ -1,7 +1,7 @@
 // Cheap password hashes for tests.
 import { argon2Sync, createHash } from 'node:crypto'
 
-/** Hashes by argon2id with the lowest cost. */
+/** Hashes with argon2id with the lowest cost. */
 export function cheapHash(password: string): string {
   const nonce = Buffer.from(`salt of ${password}`.padEnd(16))
   const parameters = { message: password, nonce, memory: 8, passes: 1, parallelism: 1, tagLength: 32 }

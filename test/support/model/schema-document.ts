@@ -1,4 +1,5 @@
-// Schema documents read back into tables: the configurations of plugins that have no table yet.
+// Converts a schema document back into a field table, for plugins whose configuration is not yet declared as
+// a table.
 import type { Json, JsonObject } from '../../../src/base/json.ts'
 import { LuaPattern } from '../../../src/model/regex/lua-pattern.ts'
 import type { Shape } from '../../../src/model/schema.ts'

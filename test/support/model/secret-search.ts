@@ -9,12 +9,12 @@ export async function readFiles(dir: string, isRead = (_path: string) => true): 
     .map(({ parentPath, name }) => join(parentPath, name))
   const files: Buffer[] = []
   for (const path of paths.filter((one) => isRead(relative(dir, one))))
-    files.push(await readFile(path).catch(emptyIfGone))
+    files.push(await readFile(path).catch(emptyIfDeleted))
   return files
 }
 
-/** Running programs replace files. */
-function emptyIfGone(error: NodeJS.ErrnoException): Buffer {
+/** A running program may replace or delete a file during the search. */
+function emptyIfDeleted(error: NodeJS.ErrnoException): Buffer {
   if (error.code !== 'ENOENT') throw error
   return Buffer.alloc(0)
 }

@@ -20,20 +20,20 @@ import {
   tags,
 } from '../../../src/base/net/der.ts'
 
-export interface Built {
+export interface BuiltCertificate {
   readonly certificate: X509Certificate
   readonly key: KeyObject
   readonly subject: Buffer
   readonly serial: number
 }
 
-export interface Order {
+export interface CertificateOptions {
   /** Default: the certificate signs itself. */
-  readonly by?: Built
+  readonly by?: BuiltCertificate
   readonly extensions?: readonly Buffer[]
   /** Default: a new key of the curve P-256. */
   readonly key?: KeyObject
-  /** Of the issuer's signature. */
+  /** The algorithm of the issuer's signature. */
   readonly algorithm?: Algorithm
   readonly fromMs?: number
   readonly toMs?: number
@@ -68,9 +68,9 @@ const algorithms = {
 } as const
 
 export type Algorithm = keyof typeof algorithms
-const usualAlgorithm = 'ecdsa-sha256'
+const defaultAlgorithm = 'ecdsa-sha256'
 
-function identifierOf(algorithm: Algorithm = usualAlgorithm): Buffer {
+function identifierOf(algorithm: Algorithm = defaultAlgorithm): Buffer {
   const [, ...parts] = algorithms[algorithm]
   return sequence(...parts)
 }
@@ -78,7 +78,7 @@ function identifierOf(algorithm: Algorithm = usualAlgorithm): Buffer {
 function signed(
   body: Buffer,
   key: KeyObject,
-  algorithm: Algorithm = usualAlgorithm,
+  algorithm: Algorithm = defaultAlgorithm,
   ...more: Buffer[]
 ): Buffer {
   const pss = { key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST }
@@ -98,10 +98,11 @@ const attributeTypes: Readonly<Record<string, string>> = {
 }
 
 /**
- * @param text  the highest part first, such as `O=Shop/OU=a+CN=alice`
- * @param tag   of the values. Default: UTF8String.
+ * Encodes a distinguished name.
+ * @param text  the most significant part first, such as `O=Shop/OU=a+CN=alice`\n@param tag   the ASN.1 tag of
+ *   the values. Default: UTF8String.
  */
-export function distinguished(text: string, tag = 12, encoding: BufferEncoding = 'utf8'): Buffer {
+export function distinguishedName(text: string, tag = 12, encoding: BufferEncoding = 'utf8'): Buffer {
   const attributeOf = (pair: string) => {
     const [type = '', value = ''] = pair.split('=')
     return sequence(oid(String(attributeTypes[type])), element(tag, Buffer.from(value, encoding)))
@@ -115,7 +116,7 @@ const nameTags: Readonly<Record<string, number>> = { email: 0x81, DNS: 0x82, URI
 /** @param name  such as `DNS:a.test` or `dir:O=Shop`. `IP` and `RID` take hex. */
 export function generalName(name: string): Buffer {
   const [, form = '', value = ''] = /^(\w+):(.*)$/s.exec(name) ?? []
-  if (form === 'dir') return element(0xa4, distinguished(value))
+  if (form === 'dir') return element(0xa4, distinguishedName(value))
   return element(Number(nameTags[form]), Buffer.from(value, /^(?:IP|RID)$/.test(form) ? 'hex' : 'utf8'))
 }
 
@@ -132,10 +133,10 @@ export const extendedUsage = (...ids: string[]) => extension('2.5.29.37', sequen
 /** Returns the first field of a DistributionPoint. */
 export const pointName = (...names: string[]) => element(0xa0, element(0xa0, ...names.map(generalName)))
 
-export const listsAt = (...urls: string[]) =>
+export const crlDistributionPoints = (...urls: string[]) =>
   extension('2.5.29.31', sequence(...urls.map((url) => sequence(pointName(`URI:${url}`)))))
 
-export const respondersAt = (...urls: string[]) =>
+export const ocspResponders = (...urls: string[]) =>
   extension(
     '1.3.6.1.5.5.7.1.1',
     sequence(...urls.map((url) => sequence(oid('1.3.6.1.5.5.7.48.1'), generalName(`URI:${url}`)))),
@@ -144,10 +145,10 @@ export const respondersAt = (...urls: string[]) =>
 let lastSerial = 1000
 
 /** A certificate without extensions has version 1. */
-export function buildCertificate(name: string | Buffer, order: Order = {}): Built {
+export function buildCertificate(name: string | Buffer, order: CertificateOptions = {}): BuiltCertificate {
   const { by, extensions = [], algorithm, fromMs = builtAtMs - yearMs, toMs = builtAtMs + yearMs } = order
   const key = order.key ?? generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey
-  const subject = typeof name === 'string' ? distinguished(name) : name
+  const subject = typeof name === 'string' ? distinguishedName(name) : name
   const serial = ++lastSerial
   const fields = [
     integer(serial),
@@ -164,23 +165,26 @@ export function buildCertificate(name: string | Buffer, order: Order = {}): Buil
   return { certificate: new X509Certificate(signed(body, by?.key ?? key, algorithm)), key, subject, serial }
 }
 
-export function buildAuthority(name: string, order: Order & { readonly pathLength?: number } = {}): Built {
+export function buildAuthority(
+  name: string,
+  order: CertificateOptions & { readonly pathLength?: number } = {},
+): BuiltCertificate {
   const limit = order.pathLength === undefined ? [] : [integer(order.pathLength)]
   const constraints = extension('2.5.29.19', sequence(element(tags.boolean, Buffer.of(0xff)), ...limit), true)
   return buildCertificate(name, { ...order, extensions: [constraints, ...(order.extensions ?? [])] })
 }
 
-export interface ListOrder {
-  readonly revoked?: readonly Built[]
+export interface CrlOptions {
+  readonly revoked?: readonly BuiltCertificate[]
   readonly nextMs?: number
-  /** A list without extensions has version 1. */
+  /** A revocation list without extensions has version 1. */
   readonly extensions?: readonly Buffer[]
   readonly algorithm?: Algorithm
 }
 
-export function buildList(
-  by: Built,
-  { revoked = [], nextMs, extensions, algorithm }: ListOrder = {},
+export function buildCrl(
+  by: BuiltCertificate,
+  { revoked = [], nextMs, extensions, algorithm }: CrlOptions = {},
 ): Buffer {
   const entries = revoked.map(({ serial }) => sequence(integer(serial), time(builtAtMs)))
   const body = sequence(
@@ -197,10 +201,10 @@ export function buildList(
 
 const statuses = { good: element(0x80), revoked: element(0xa1, time(builtAtMs)), unknown: element(0x82) }
 
-/** Returns a SingleResponse. */
-export function statement(
-  { serial }: Built,
-  issuer: Built,
+/** Returns an OCSP SingleResponse. */
+export function singleResponse(
+  { serial }: BuiltCertificate,
+  issuer: BuiltCertificate,
   status: keyof typeof statuses,
   ...more: Buffer[]
 ): Buffer {
@@ -214,9 +218,13 @@ export function statement(
 export const nextUpdate = (ms: number) => element(0xa0, time(ms))
 
 /** The response encloses the signer's certificate. */
-export function buildResponse(signer: Built, statements: readonly Buffer[], status = 0): Buffer {
+export function buildOcspResponse(
+  signer: BuiltCertificate,
+  statements: readonly Buffer[],
+  status = 0,
+): Buffer {
   const body = sequence(element(0xa1, signer.subject), time(builtAtMs), sequence(...statements))
-  const basic = signed(body, signer.key, usualAlgorithm, element(0xa0, sequence(signer.certificate.raw)))
+  const basic = signed(body, signer.key, defaultAlgorithm, element(0xa0, sequence(signer.certificate.raw)))
   const bytes = sequence(oid('1.3.6.1.5.5.7.48.1.1'), element(tags.octets, basic))
   return sequence(element(tags.enumerated, Buffer.of(status)), element(0xa0, bytes))
 }

@@ -86,7 +86,7 @@ xox+itu0
 -----END CERTIFICATE-----
 `
 
-/** Self-signed for the name `rsa`. The others have ECDSA keys. */
+/** Self-signed for the name `rsa`. The other certificates have ECDSA keys. */
 export const rsaCertificate = `-----BEGIN CERTIFICATE-----
 MIIC/zCCAeegAwIBAgIURjTpQX45ClnnaIPPh5JehHSCplwwDQYJKoZIhvcNAQEL
 BQAwDjEMMAoGA1UEAwwDcnNhMCAXDTI2MTIyNjEwMDYzMloYDzIxMjYxMjAyMTAw
@@ -138,7 +138,7 @@ ETGLdCrouY9Un9lquZkv/w==
 -----END PRIVATE KEY-----
 `
 
-/** A self-signed authority with an RSA key of 1,024 bits, which TLS refuses. */
+/** A self-signed authority with an RSA key of 1,024 bits, which TLS rejects. */
 export const weakCertificate = `-----BEGIN CERTIFICATE-----
 MIIB/DCCAWWgAwIBAgIUchtjT8auDQkOsbsh8jXXoxhFK1kwDQYJKoZIhvcNAQEL
 BQAwDzENMAsGA1UEAwwEd2VhazAgFw0yNjEyMjYxMDA2MzJaGA8yMTI2MTIwMjEw

@@ -11,7 +11,7 @@ export interface DeafServer {
   stop(): Promise<void>
 }
 
-/** Its program accepts nothing, and the system's small queue is full. */
+/** The server never calls accept, and its small listen backlog is full. */
 export async function deafServer(host = '127.0.0.1'): Promise<DeafServer> {
   const port = await freePort()
   const script = `
@@ -33,7 +33,7 @@ export async function deafServer(host = '127.0.0.1'): Promise<DeafServer> {
   }
 }
 
-/** Connects until a connection is not taken any more. */
+/** Opens connections until the listen backlog is full. */
 async function fill(host: string, port: number): Promise<Socket[]> {
   const sockets: Socket[] = []
   for (let taken = true; taken && sockets.length < 50; ) {

@@ -9,7 +9,7 @@ const host = '127.0.0.1'
 
 export class ForwardProxy {
   readonly seen: IncomingMessage[] = []
-  /** Replace it to refuse a tunnel, or to leave the request for it unanswered. */
+  /** A test can replace this to reject a CONNECT request, or to leave it unanswered. */
   onConnect = tunnel
   readonly #sockets = new Set<Duplex>()
   readonly #server = createServer((incoming, response) => {

@@ -2,10 +2,10 @@ import { expect } from 'chai'
 import { runProgram } from '../programs/run-program.ts'
 import { freePort } from './free-port.ts'
 
-describe('the ports of tests', () => {
+describe('port allocation for tests', () => {
   const take = (count: number) => Promise.all(Array.from({ length: count }, freePort))
 
-  it('differ from each other and from those of another process, though nothing listens on them', async () => {
+  it('returns ports that differ from each other and from those of another process, even if nothing listens on them', async () => {
     const own = await take(150)
     const program = `
       Object.defineProperty(process, 'pid', { value: ${process.pid} })

@@ -1,9 +1,9 @@
-// Hands out ports that belong to this process alone, also while nothing listens on them.
+// Hands out ports that belong to this process alone, even while nothing listens on them.
 //
-// The system gives a closed port to the next program that asks for any. A node goes on calling the port of a
-// stopped peer, and would then write into the server of another test. So these ports lie below the system's
-// range, and below that of the embedded Postgres. A process owns a block of them for as long as it listens on
-// the block's first port.
+// The system gives a closed port to the next program that requests any free port. A node keeps connecting to
+// the port of a stopped peer, and would then write into the server of another test. So these ports lie below
+// the system's range, and below that of the embedded Postgres. A process owns a block of them for as long as
+// it listens on the block's first port.
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { canBind } from '../../../src/base/os/port.ts'
@@ -30,12 +30,12 @@ export async function freeAddress(): Promise<string> {
 async function* ownPorts(): AsyncGenerator<number, undefined> {
   for (let i = 0; i < blockCount; i++) {
     const start = firstPort + ((process.pid + i) % blockCount) * blockSize
-    if (!(await claim(start))) continue
+    if (!(await tryReserve(start))) continue
     for (let port = start + 1; port < start + blockSize; port++) if (await canBind({ host, port })) yield port
   }
 }
 
-function claim(port: number): Promise<boolean> {
+function tryReserve(port: number): Promise<boolean> {
   const server = createServer((socket) => socket.destroy()).unref()
   return once(server.listen(port, host), 'listening').then(
     () => true,

@@ -1,4 +1,4 @@
-// Certificates, revocation lists and responses of OCSP, all made by openssl.
+// Generates certificates, revocation lists and OCSP responses with openssl.
 import { execFileSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -10,14 +10,14 @@ export interface Issued {
   readonly cert: string
   readonly key: string
   /**
-   * The path of its files without their endings: `.pem` is the certificate alone, `.chain` is `cert`, and
-   * `.key` is the key.
+   * The path of the certificate's files without their extensions: `.pem` is the certificate alone, `.chain`
+   * is `cert`, and `.key` is the key.
    */
   readonly path: string
   readonly isRoot: boolean
 }
 
-export interface Order {
+export interface IssueOptions {
   /** Default: the certificate signs itself. */
   readonly by?: Issued
   /** As `openssl req -addext` takes them. */
@@ -30,7 +30,7 @@ export interface Order {
 
 export const isAuthority = 'basicConstraints=critical,CA:TRUE'
 
-export class Issuing {
+export class OpensslIssuer {
   readonly #dir = mkdtempSync(join(tmpdir(), 'troop-issuing-'))
   #serial = 1000
 
@@ -47,7 +47,7 @@ export class Issuing {
    * The certificate is valid for 30 days.
    * @param subject  e.g. `/O=Shop/CN=alice`
    */
-  issue(subject: string, { by, extensions = [], flags = [], rsaBits }: Order = {}): Issued {
+  issue(subject: string, { by, extensions = [], flags = [], rsaBits }: IssueOptions = {}): Issued {
     const serial = String(++this.#serial)
     const path = join(this.#dir, serial)
     this.#run(
@@ -74,18 +74,18 @@ export class Issuing {
     return { cert, key: readFileSync(`${path}.key`, 'utf8'), path, isRoot: !by }
   }
 
-  authority(name: string, order: Order = {}): Issued {
+  authority(name: string, order: IssueOptions = {}): Issued {
     return this.issue(`/CN=${name}`, { extensions: [isAuthority], ...order })
   }
 
-  /** Returns a list in PEM that is valid for a day. */
+  /** Returns a revocation list in PEM that is valid for a day. */
   list(by: Issued, revoked: readonly Issued[]): Buffer {
     this.#writeIndex([], revoked)
     const signer = ['-cert', `${by.path}.pem`, '-keyfile', `${by.path}.key`]
     return this.#run(['ca', '-config', 'settings', '-gencrl', '-crldays', '1'], signer)
   }
 
-  /** Returns a response that is valid for a day. */
+  /** Returns an OCSP response that is valid for a day. */
   respond(
     request: Buffer,
     {

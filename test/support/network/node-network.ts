@@ -1,6 +1,6 @@
-// Nodes that live in network namespaces of their own, with a bridge between them where packets can be
-// dropped: real silence, as between machines. Everything vanishes with this process, however it ends: what
-// holds a namespace is a process that reads our end of a pipe.
+// Gives each node its own network namespace, connected by a bridge that can drop packets silently, as between
+// real machines. The namespaces disappear however this process exits, because each is held by a process that
+// reads a pipe from this process.
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { networkInterfaces } from 'node:os'
 import { promisify } from 'node:util'
@@ -10,7 +10,7 @@ import { nextEvent } from '../wait.ts'
 const run = promisify(execFile)
 
 export class NodeNetwork {
-  /** Where nodes reach this process. */
+  /** The address at which nodes reach this process. */
   readonly here: string
   readonly #net: string
   readonly #holders: ChildProcess[]
@@ -21,7 +21,7 @@ export class NodeNetwork {
     this.#holders = holders
   }
 
-  /** Namespaces for so many nodes. */
+  /** Creates namespaces for the given number of nodes. */
   static async make(nodes: number): Promise<NodeNetwork> {
     const holders = await Promise.all(Array.from({ length: nodes + 1 }, holdNamespace))
     const network = new NodeNetwork(unusedNet(), holders)
@@ -38,7 +38,7 @@ export class NodeNetwork {
     return `${this.#net}.${node + 1}`
   }
 
-  /** The words before a command that make it run where the node lives. */
+  /** The command prefix that runs a program in the node's namespace. */
   through(node: number): readonly string[] {
     return ['nsenter', '--net', '--target', this.pidOf(node)]
   }
@@ -48,7 +48,7 @@ export class NodeNetwork {
     return String(this.#holders[node]?.pid)
   }
 
-  /** From now on packets for which one of these rules of nftables holds are dropped, and no others. */
+  /** From now on, drops exactly the packets that match one of these nftables rules. */
   async drop(...rules: readonly string[]): Promise<void> {
     const chain = 'type filter hook forward priority 0; policy accept;'
     const lines = rules.map((rule) => `${rule} drop;`).join(' ')
@@ -68,7 +68,7 @@ export class NodeNetwork {
     await this.#inHub('tc', 'qdisc', 'replace', 'dev', `node${node}`, 'root', ...bucket)
   }
 
-  /** Packets from one node to another. */
+  /** Returns the nftables rule that matches packets from one node to another. */
   between(from: number, to: number): string {
     return `ip saddr ${this.addressOf(from)} ip daddr ${this.addressOf(to)}`
   }
@@ -93,7 +93,7 @@ export class NodeNetwork {
     }
   }
 
-  /** A wire from the bridge to the namespace of a process. */
+  /** Connects the bridge to the namespace of a process. */
   async #plug(
     ip: readonly string[],
     name: string,

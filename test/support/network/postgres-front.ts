@@ -4,7 +4,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions, TLS
 import { nextEvent } from '../wait.ts'
 import { freePort } from './free-port.ts'
 
-/** The second word of Postgres' message SSLRequest. */
+/** The request code in Postgres' SSLRequest message. */
 const sslRequestCode = 80877103
 
 export class PostgresFront {
@@ -31,7 +31,7 @@ export class PostgresFront {
   }
 
   /**
-   * Closes all connections. Clients that accept the new offer reach Postgres again.
+   * Closes all connections. Clients that accept the new certificate, or its absence, reach Postgres again.
    * @param pair  undefined offers only plain connections
    */
   offer(pair: Pick<SecureContextOptions, 'cert' | 'key'> | undefined): void {

@@ -1,4 +1,4 @@
-// Tells which certificate a TLS listener on this machine presents.
+// Reports which certificate a TLS listener on this machine presents.
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { connect } from 'node:tls'
@@ -7,7 +7,7 @@ export function fingerprintOf(pem: string): string {
   return new X509Certificate(pem).fingerprint256
 }
 
-/** Makes one whole handshake, and rejects if it fails. */
+/** Performs one full handshake, and rejects if it fails. */
 export async function presentedFingerprint(port: number, servername: string): Promise<string> {
   const socket = connect({ host: '127.0.0.1', port, servername, rejectUnauthorized: false })
   try {

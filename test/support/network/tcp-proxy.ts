@@ -47,9 +47,9 @@ export class TcpProxy {
   }
 
   /**
-   * Runs `act`, and counts its round trips in a row: data sent after an answer arrived, on any connection, is
-   * one round trip further. TCP's handshake counts as one. Exchanges at the same time count once if `delayMs`
-   * is long enough for them to overlap. Background traffic counts too, so keep heartbeats rare.
+   * Runs `act`, and counts its sequential round trips: data that is sent after a response arrived, on any
+   * connection, starts the next round trip. The TCP handshake counts as one. Concurrent exchanges count once
+   * if `delayMs` is long enough for them to overlap. Background traffic counts too, so keep heartbeats rare.
    */
   async countRoundTrips(act: () => Promise<unknown>): Promise<number> {
     const before = this.#roundTrips
@@ -67,20 +67,23 @@ export class TcpProxy {
     for (const wire of this.#wires) wire.dropAll()
   }
 
-  /** Silently drops all data of open and new connections until `mend` or `resume`. Closing is dropped too. */
+  /**
+   * Silently drops all data of open and new connections until `reconnect` or `resume`. Closing is dropped
+   * too.
+   */
   isolate(): void {
     this.#isIsolated = true
     this.blackHole()
   }
 
   /** Closes isolated connections, and forwards new ones again. */
-  mend(): void {
+  reconnect(): void {
     this.#isIsolated = false
     this.cut()
   }
 
   /**
-   * Ends `isolate` as a mended network does: connections stay open, and TCP delivers the data that was held
+   * Ends `isolate` as a repaired network does: connections stay open, and TCP delivers the data that was held
    * up.
    */
   resume(): void {
@@ -104,7 +107,7 @@ export class TcpProxy {
     const [toServer, toClient] = [new Direction(client), new Direction(server)]
     const connectedAtMs = systemClock.monotonic() + 2 * this.delayMs
     const handshake = this.#roundTrips + 1
-    // The place in the chain of round trips of the last data that reached the server.
+    // The index in the chain of round trips of the last data that reached the server.
     let asked = handshake
     let answering = true
     const wire: ProxiedConnection = {
@@ -190,7 +193,7 @@ class Direction {
 }
 
 export interface ProxiedConnection {
-  /** Sends data to the client in the name of the server. */
+  /** Sends data to the client as if the server had sent it. */
   answer(data: Buffer): void
   /** Forwards requests, but closes the connection at the server's next response. */
   dropNextResponse(): void

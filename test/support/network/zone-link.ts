@@ -16,7 +16,7 @@ export const roundTripMs = 40
 
 const prefixes = { ams: '10.1', fra: '10.2' }
 
-/** @param host  the last two numbers; default: those of the zone's machine */
+/** @param host  the last two octets; default: those of the zone's machine */
 export function addressIn(zone: Zone, host = '0.11'): string {
   return `${prefixes[zone]}.${host}`
 }
@@ -34,7 +34,7 @@ export function requireZoneLink(context: Mocha.Context): void {
 
 /**
  * Each namespace gets all addresses of its zone. Stop the link before the namespaces end.
- * @param pids  of a process in each namespace
+ * @param pids  the pid of a process in each namespace
  */
 export async function linkZones(pids: Readonly<Record<Zone, string>>): Promise<{ stop(): Promise<void> }> {
   const script = join(import.meta.dirname, 'long_link.py')

@@ -1,5 +1,5 @@
 // The program that the tests start. suite.ts builds the bundle of the package once per run. A test file that
-// runs by itself starts the sources.
+// runs by itself runs Troop from source.
 import { existsSync } from 'node:fs'
 import { copyFile, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -16,7 +16,10 @@ export const troopProgram = process.env[bundleVariable] ?? sourceProgram
 /** The file that `node` runs as `kong`. */
 export const kongProgram = troopProgram.replace(/bin(?=\.[jt]s$)/, 'kong-bin')
 
-/** Returns the file that `node` runs as the `troop` of a checkout. Another one may have only a bundle. */
+/**
+ * Returns the file that `node` runs as the `troop` of a checkout. A checkout of another version may have only
+ * a bundle.
+ */
 export function programOf(checkout: string): string {
   if (checkout === root) return troopProgram
   const source = join(checkout, 'src', 'bin.ts')

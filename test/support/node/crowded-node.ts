@@ -6,7 +6,7 @@ import { Pool } from 'undici'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import { pastTheLog } from '../datastore/past-the-log.ts'
+import { insertWithoutEvents } from '../datastore/insert-without-events.ts'
 import { type TestDatabase, testDatabase } from '../datastore/postgres.ts'
 import { until } from '../wait.ts'
 import { programOf, troopProgram } from './bundle.ts'
@@ -30,7 +30,7 @@ export async function addConsumers(database: TestDatabase, count: number): Promi
     // The role skips the checks of foreign keys.
     const insert = `set local session_replication_role = replica;
       insert into ${table} ${selection} from generate_series(1, ${count}) i`
-    await pastTheLog(database, table, () => database.query(insert))
+    await insertWithoutEvents(database, table, () => database.query(insert))
   }
 }
 

@@ -1,4 +1,4 @@
-// Looks at the cluster of a `troop dev` whose embedded Postgres lies in the folder `server` of its home.
+// Inspects the cluster of a `troop dev` whose embedded Postgres lies in the folder `server` of its home.
 import { access, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'

@@ -1,4 +1,4 @@
-// A strict parser of Prometheus' text format, which also refuses deviations that Prometheus tolerates.
+// A strict parser of Prometheus' text format, which also rejects deviations that Prometheus tolerates.
 // https://prometheus.io/docs/instrumenting/exposition_formats/
 import { expect } from 'chai'
 
@@ -93,7 +93,7 @@ function check(name: string, { type, samples }: ParsedFamily): void {
   const fail = (why: string) => {
     throw new Error(`${name}: ${why}`)
   }
-  // Kong gives names as it likes.
+  // Kong's metric names do not follow Prometheus' naming conventions.
   const isOurs = !name.startsWith('kong_')
   if (isOurs && (type === 'counter') !== name.endsWith('_total')) fail('only a counter ends in _total')
   if (type === 'gauge') return

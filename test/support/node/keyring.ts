@@ -14,8 +14,9 @@ export function testKey(name: string): TestKey {
 }
 
 /**
- * Spoils a sealed text or object, as a faulty disk or tool would.
- * @param where  a condition in SQL
+ * Returns an SQL statement that corrupts a sealed (encrypted) string or object, as a faulty disk or tool
+ * would.
+ * @param where  an SQL condition
  */
 export function damageStatement(table: string, column: string, where: string, type = 'text'): string {
   const start = String.raw`(\$troop\$1\$\w{16}\$)`

@@ -10,7 +10,7 @@ const credential = `${inWorkspace}, tags text[], consumer_id uuid references con
 const grant = `${inWorkspace}, credential_id uuid references oauth2_credentials, service_id uuid references services,
   authenticated_userid, scope, ttl timestamptz`
 
-/** A column without a type is a text. Of Kong's bookkeeping, only some tables are here. */
+/** A column without a type has the type `text`. Only some of Kong's internal tables are included. */
 const tablesOf34 = {
   schema_meta: 'key, subsystem, last_executed, executed text[], pending text[]',
   workspaces: `${issued}, updated_at timestamptz, name, comment, meta jsonb, config jsonb`,

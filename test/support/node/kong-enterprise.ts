@@ -1,4 +1,5 @@
-// The defaults that the image kong/kong-gateway stores beyond those of Kong 3.9, by its published schemas.
+// The defaults that the image kong/kong-gateway stores in addition to those of Kong 3.9, by its published
+// schemas.
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { TestDatabase } from '../datastore/postgres.ts'
 import { insertKongRows, kongId } from './kong-rows.ts'

@@ -10,8 +10,8 @@ import type { KongVersion } from './kong-database.ts'
 
 type Queryable = Pick<TestDatabase, 'query'>
 
-/** Each has a route with its name as the path. */
-export const guards = ['key-auth', 'basic-auth', 'oauth2'] as const
+/** The authentication plugins. Each has a route with the plugin's name as the path. */
+export const authPlugins = ['key-auth', 'basic-auth', 'oauth2'] as const
 
 const receiver = { host: '127.0.0.1', port: 9 }
 const endpoint = 'http://127.0.0.1:9/'
@@ -69,7 +69,7 @@ export const kongConfigs: Readonly<Record<KongVersion, Readonly<Record<string, J
   },
 }
 
-/** Returns the same id for the same text. */
+/** Returns the same id for the same string. */
 export function kongId(text: string): string {
   return hash('md5', text).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
@@ -86,7 +86,7 @@ export async function insertKongRows(
   )
 }
 
-/** Lists are in Postgres' own notation, since 9.5 converts no arrays of JSON. */
+/** Lists are in Postgres' own notation, since Postgres 9.5 cannot convert JSON arrays. */
 export async function fillKong(
   database: Queryable,
   version: KongVersion,
@@ -97,7 +97,8 @@ export async function fillKong(
     insertKongRows(database, table, { id: kongId(name), ...row })
   for (const [table, row] of Object.entries(singleRows(upstreamUrl))) await add(table, table, row)
   const route = { service_id: kongId('services'), protocols: '{http,https}' }
-  for (const name of [...guards, 'others']) await add('routes', name, { ...route, name, paths: `{/${name}}` })
+  for (const name of [...authPlugins, 'others'])
+    await add('routes', name, { ...route, name, paths: `{/${name}}` })
   await add('routes', 'expression', { ...route, expression: 'http.path == "/expression"', priority: 7 })
   await add('routes', 'stream', {
     ...route,
@@ -105,7 +106,7 @@ export async function fillKong(
     destinations: '{"{\\"port\\": 9, \\"ip\\": null}"}',
   })
   for (const [name, config] of Object.entries(kongConfigs[version])) {
-    const route_id = kongId(guards.find((guard) => guard === name) ?? 'others')
+    const route_id = kongId(authPlugins.find((guard) => guard === name) ?? 'others')
     const scope = name === 'acme' ? { enabled: false } : { enabled: true, route_id }
     await add('plugins', name, {
       name,
@@ -122,8 +123,8 @@ export async function fillKong(
   }
 }
 
-/** Returns the headers with which a consumer passes the route of a guard. */
-export function kongLogin(guard: (typeof guards)[number], consumer: number): Record<string, string> {
+/** Returns the headers with which a consumer passes the route of an authentication plugin. */
+export function kongLogin(guard: (typeof authPlugins)[number], consumer: number): Record<string, string> {
   if (guard === 'key-auth') return { apikey: `key-${consumer}` }
   if (guard === 'oauth2') return { authorization: `Bearer token-${consumer}` }
   return { authorization: `Basic ${btoa(`user-${consumer}:password-${consumer}`)}` }

@@ -12,13 +12,16 @@ import { until } from '../wait.ts'
 
 const groups = '/sys/fs/cgroup'
 
-/** In bytes. Pages of files count only for the group that has read them first. */
+/**
+ * Memory usage of a control group. All values are in bytes. Page cache counts only for the group that read
+ * the file first.
+ */
 export interface GroupUse {
   readonly anonymous: number
   readonly file: number
   /** Shared memory, and files on a tmpfs. They are part of `file`. */
   readonly shared: number
-  /** Version 1 of control groups counts socket buffers beside the limit, and version 2 within it. */
+  /** Version 1 of control groups counts socket buffers outside the limit, and version 2 within it. */
   readonly socket: number
   /** Anonymous and shared memory, and socket buffers. Under version 2, these must fit into the limit. */
   readonly unreclaimable: number
@@ -79,7 +82,10 @@ export class MemoryGroup {
     return numberIn(read(this.dir, isVersion2() ? 'events' : 'oom_control'), 'oom_kill')
   }
 
-  /** Version 1 counts socket buffers only once they have a limit, so this sets one that is out of reach. */
+  /**
+   * Version 1 counts socket buffers only once they have a limit, so this sets a limit that is too high to be
+   * reached.
+   */
   async countSockets(): Promise<void> {
     if (!isVersion2()) await writeFile(join(this.dir, 'memory.kmem.tcp.limit_in_bytes'), String(2 ** 40))
   }
@@ -117,7 +123,7 @@ export function requireMemoryLimits(context: Mocha.Context): void {
     skipWithout(context, 'the right to make control groups')
 }
 
-/** Returns false while the group is in use, since `troop stop` returns just before the node is gone. */
+/** Returns false while the group is in use, since `troop stop` returns just before the node has exited. */
 async function tryRemove(group: string): Promise<boolean> {
   try {
     await rmdir(group)

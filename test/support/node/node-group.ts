@@ -20,14 +20,14 @@ export class NodeGroup {
     return new NodeGroup(database ?? (await testDatabase()), await new Upstream().start())
   }
 
-  /** @param settings  with `cluster`, the defaults of Troop apply to its other members */
+  /** @param settings  if they include `cluster`, its other members get Troop's defaults */
   async start(settings: JsonObject = {}, how: Launch = {}): Promise<NodeProcess> {
     const node = await NodeProcess.start(this.database, { cluster: patientCluster, ...settings }, how)
     this.nodes.push(node)
     return node
   }
 
-  /** Resumes paused nodes, and restarts ended ones. */
+  /** Resumes paused nodes, and restarts stopped ones. */
   async revive(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.revive()))
   }
@@ -44,7 +44,7 @@ export class NodeGroup {
     )
   }
 
-  /** Ends the nodes and drops the database. */
+  /** Stops the nodes and drops the database. */
   async remove(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.remove()))
     await this.upstream.stop()

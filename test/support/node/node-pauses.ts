@@ -1,4 +1,4 @@
-// Pauses nodes as a busy machine does, to show tests that rely on quick answers. See
+// Pauses nodes as a busy machine does, to expose tests that rely on fast responses. See
 // docs/internals/testing.md.
 import type { ChildProcess } from 'node:child_process'
 import { systemClock, type Timer } from '../../../src/base/clock.ts'
@@ -7,7 +7,7 @@ const requestsPerPause = 3
 
 export class NodePauses {
   readonly #pauseMs: number
-  /** The nodes that may be paused, in the order of their turns. */
+  /** The nodes that may be paused, in round-robin order. */
   readonly #running = new Set<ChildProcess>()
   #pause: { readonly node: ChildProcess; readonly timer: Timer } | undefined
   #requests = 0

@@ -23,7 +23,7 @@ export interface DatastoreAddress {
   readonly database: string
 }
 
-export interface Answer {
+export interface TestResponse {
   readonly status: number
   readonly headers: Headers
   readonly text: string
@@ -46,7 +46,7 @@ export interface Launch {
 
 export type HeaderValues = Readonly<Record<string, string>>
 
-/** A busy machine leaves healthy nodes without CPU time for a second. */
+/** Long timeouts, since a busy machine can leave healthy nodes without CPU time for a second. */
 export const patientCluster = { ack_timeout: '10s', suspicion_timeout: '3s' }
 export const patientPostgres = { connect_timeout: '10s', query_timeout: '10s' }
 
@@ -64,7 +64,7 @@ export class NodeProcess {
   /** Resolves when the process has ended and its output is read. */
   #closed: Promise<unknown> = Promise.resolve()
   #output = ''
-  /** True if the node got a signal to end since its launch. */
+  /** True if the node got a termination signal since its launch. */
   #isEnding = false
   /** Listening addresses that the node has reported, by setting. */
   #listeners: Record<string, string> = {}
@@ -76,8 +76,8 @@ export class NodeProcess {
   }
 
   /**
-   * Starts a node on `datastore`, and resolves when it serves. It has one worker, as each further one adds
-   * half of the start time. Tests about threads set `workers: 2`.
+   * Starts a node on `datastore`, and resolves when it serves. It has one worker, as each additional worker
+   * adds 50% to the startup time. Tests about threads set `workers: 2`.
    */
   static async start(
     datastore: DatastoreAddress,
@@ -94,7 +94,7 @@ export class NodeProcess {
     }
   }
 
-  /** Makes a node without launching it. */
+  /** Creates a node without launching it. */
   static async prepare(
     datastore: DatastoreAddress,
     settings: JsonObject = {},
@@ -111,7 +111,7 @@ export class NodeProcess {
       admin_api_listen: anyPort,
       // Version 0.1.0 does not know this setting. All later ones would compete for its default port.
       ...(version !== '0.1.0' && { admin_listen: anyPort }),
-      // Its peers go on calling this port after the node has ended.
+      // Its peers keep connecting to this port after the node has exited.
       cluster_listen: await freeAddress(),
       cluster_listen_rpc: anyPort,
       postgres: { host, port, user, password, database, ...patientPostgres },
@@ -178,7 +178,7 @@ export class NodeProcess {
   async launch(openFilesMax?: number): Promise<void> {
     const { checkout } = this.how
     const program = checkout === undefined ? troopProgram : programOf(checkout)
-    // With these flags the node need not start a second time. Options of the launch could change them.
+    // With these flags the node does not have to re-execute itself. Options of the launch could change them.
     const flags = Object.keys(this.how).length === 0 ? missingHeapFlags(process.env) : []
     const args = [...flags, this.how.program ?? program, 'start', '--foreground', '-c', this.configPath]
     const limit = openFilesMax === undefined ? '' : `ulimit -n ${openFilesMax}; `
@@ -216,7 +216,7 @@ export class NodeProcess {
   }
 
   /**
-   * Resumes a paused node, and launches one again that has ended or is ending. For tests that share a node.
+   * Resumes a paused node, and relaunches a node that has exited or is stopping. For tests that share a node.
    */
   async revive(): Promise<void> {
     if (this.#runs && !this.#isEnding) return this.signal('SIGCONT')
@@ -224,21 +224,21 @@ export class NodeProcess {
     await this.launch()
   }
 
-  /** Sends a request to the Admin API for APIs. Objects are sent as JSON. */
-  ask(method: string, path: string, body?: JsonObject, headers?: HeaderValues): Promise<Answer> {
+  /** Sends a request to the Admin API of Kong 0.8. Objects are sent as JSON. */
+  ask(method: string, path: string, body?: JsonObject, headers?: HeaderValues): Promise<TestResponse> {
     pauses.onAdminRequest(this.#child)
     return send(method, `${this.admin}${path}`, body, headers)
   }
 
   /** Sends a request to the Admin API for services and routes. */
-  askGateway(method: string, path: string, body?: JsonObject, headers?: HeaderValues): Promise<Answer> {
+  askGateway(method: string, path: string, body?: JsonObject, headers?: HeaderValues): Promise<TestResponse> {
     pauses.onAdminRequest(this.#child)
     return send(method, `${this.gatewayAdmin}${path}`, body, headers)
   }
 
   /** Sends a request through the proxy. */
-  async call(path: string, init?: RequestInit): Promise<Answer> {
-    return answerOf(await fetch(`${this.proxy}${path}`, init))
+  async call(path: string, init?: RequestInit): Promise<TestResponse> {
+    return readResponse(await fetch(`${this.proxy}${path}`, init))
   }
 
   /** Waits for a log line in the output from character `from` on. */
@@ -265,7 +265,7 @@ export class NodeProcess {
     return this.#child?.exitCode ?? null
   }
 
-  /** Ends the process and removes its directory. */
+  /** Stops the process and removes its directory. */
   async remove(): Promise<void> {
     await this.#kill()
     await rm(this.dir, { recursive: true, force: true })
@@ -287,14 +287,14 @@ export async function send(
   url: string,
   body?: JsonObject,
   headers: HeaderValues = {},
-): Promise<Answer> {
+): Promise<TestResponse> {
   const init = body
     ? { body: JSON.stringify(body), headers: { 'content-type': 'application/json', ...headers } }
     : { headers }
-  return answerOf(await fetch(url, { method, ...init }))
+  return readResponse(await fetch(url, { method, ...init }))
 }
 
-async function answerOf(response: Response): Promise<Answer> {
+async function readResponse(response: Response): Promise<TestResponse> {
   const text = await response.text()
   const isJson = response.headers.get('content-type')?.startsWith('application/json')
   return {

@@ -1,5 +1,5 @@
-// Starts a node as a container does: with one worker, settings from the environment, and a small file of
-// Kong.
+// Starts a node as a container does: with one worker, settings from the environment, and a small Kong
+// configuration file.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
@@ -10,7 +10,7 @@ import type { DatastoreAddress } from './node-process.ts'
 export interface PlainStart {
   /** Arguments of Node, which end with the program. */
   readonly args: readonly string[]
-  /** Gets the file and the working directory. */
+  /** The directory for the configuration file and the working directory. */
   readonly dir: string
   readonly datastore: DatastoreAddress
   readonly env?: Readonly<Record<string, string>>

@@ -26,7 +26,7 @@ export class Planes {
   readonly dataPlanes: NodeProcess[] = []
   /** Holds the files of certificates. */
   readonly dir: string
-  /** The settings that name the shared certificate. */
+  /** The settings that point to the shared certificate. */
   certificate: JsonObject = {}
 
   private constructor(group: NodeGroup, dir: string) {
@@ -40,7 +40,7 @@ export class Planes {
     return planes
   }
 
-  /** Returns the settings that name the files. */
+  /** Returns the settings that point to the files. */
   async writePair(name: string, { certificate, key }: { certificate: string; key: string }) {
     const settings = {
       cluster_cert: join(this.dir, `${name}.crt`),
@@ -64,11 +64,11 @@ export class Planes {
   }
 
   /**
-   * Makes a data plane without launching it.
-   * @param carriers  control planes, or addresses that lead to some
+   * Creates a data plane without launching it.
+   * @param controlPlanes  control planes, or addresses that lead to them
    */
   async prepareDataPlane(
-    carriers: readonly (NodeProcess | string)[],
+    controlPlanes: readonly (NodeProcess | string)[],
     settings: JsonObject = {},
     how: Launch = {},
   ): Promise<NodeProcess> {
@@ -80,7 +80,7 @@ export class Planes {
     }
     const own = {
       role: 'data_plane',
-      cluster_control_plane: carriers.map((one) => (typeof one === 'string' ? one : linkAddress(one))),
+      cluster_control_plane: controlPlanes.map((one) => (typeof one === 'string' ? one : linkAddress(one))),
       status_listen: '127.0.0.1:0',
       cluster: patientCluster,
     }

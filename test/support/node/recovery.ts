@@ -1,4 +1,4 @@
-// Waits for nodes to recover from a fault. It only reads, so a test can then write once and expect success.
+// Waits for nodes to recover from an outage. It only reads, so a test can then write once and expect success.
 
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -7,14 +7,14 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { readReceipt } from '../../../src/catalog/local-copy/receipt-file.ts'
 import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
-import { noKeys } from '../unguarded.ts'
+import { noKeys } from '../permissive-options.ts'
 import { eventually } from '../wait.ts'
 import type { HeaderValues, NodeProcess } from './node-process.ts'
 
-export type AskedNode = Pick<NodeProcess, 'askGateway' | 'dir'>
+export type QueriedNode = Pick<NodeProcess, 'askGateway' | 'dir'>
 
-/** Waits until a read through `node` comes from the datastore, and the node knows of no fault there. */
-export function untilDatastoreAnswers(node: AskedNode, headers?: HeaderValues): Promise<void> {
+/** Waits until a read through `node` comes from the datastore, and the node reports no datastore failure. */
+export function untilDatastoreResponds(node: QueriedNode, headers?: HeaderValues): Promise<void> {
   return eventually(async () => {
     const read = await node.askGateway('GET', '/consumers?size=1', undefined, headers)
     expect(read.status, read.text).to.equal(200)
@@ -25,8 +25,11 @@ export function untilDatastoreAnswers(node: AskedNode, headers?: HeaderValues): 
 }
 
 /** Waits until a write through any of `nodes` would count all of them. They must keep local copies. */
-export async function untilWhole(nodes: readonly AskedNode[], headers?: HeaderValues): Promise<void> {
-  for (const node of nodes) await untilDatastoreAnswers(node, headers)
+export async function untilAllNodesCounted(
+  nodes: readonly QueriedNode[],
+  headers?: HeaderValues,
+): Promise<void> {
+  for (const node of nodes) await untilDatastoreResponds(node, headers)
   await eventually(async () => {
     for (const node of nodes) {
       await expectRegistered(node, headers)
@@ -38,10 +41,10 @@ export async function untilWhole(nodes: readonly AskedNode[], headers?: HeaderVa
 }
 
 /**
- * After a restore, a node loads all rows and registers again. Its receipt has no lease in between, and an
- * older receipt has another digest.
+ * After a restore, a node loads all rows and registers again. In between, its receipt (the on-disk record of
+ * what it has acknowledged) has no lease, and an older receipt has another digest.
  */
-async function expectRegistered(node: AskedNode, headers?: HeaderValues): Promise<void> {
+async function expectRegistered(node: QueriedNode, headers?: HeaderValues): Promise<void> {
   const { digest } = (await node.askGateway('GET', '/cluster/positions', undefined, headers)).body
   const { receiptFile, controlFile } = workingDirAt(join(node.dir, 'work'))
   const receipt = await readReceipt(receiptFile, await readCopyId(controlFile), noKeys())

@@ -1,4 +1,4 @@
-// A released version, from the history.
+// Checks out a released version of Troop from the git history.
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { copyFile, mkdir, mkdtemp, readFile, rename, rm, symlink } from 'node:fs/promises'
@@ -26,7 +26,10 @@ const [version, commit] = Object.entries(releases).at(-1) as [string, string]
 
 export const lastRelease = { version, commit }
 
-/** Names the folder in which a run keeps the releases, each under its commit (test/runner/warm-up.ts). */
+/**
+ * The environment variable with the folder in which a run keeps the releases, each under its commit
+ * (test/runner/warm-up.ts).
+ */
 export const releasesVariable = 'EXTRACTED_RELEASES'
 
 export interface ReleasedCheckout {
@@ -74,7 +77,7 @@ function git(...args: readonly string[]): Promise<unknown> {
   return run('git', ['-C', root, ...args])
 }
 
-/** Releases have a bundle since 0.4.0. It is built and started sooner than the sources start. */
+/** Releases have a bundle since 0.4.0. Building and starting it is faster than starting from source. */
 async function replaceByBundle(dir: string): Promise<void> {
   const scripts = buildFolderOf(dir)
   if (!scripts) return
@@ -103,7 +106,7 @@ async function installOnce(commit: string, dir: string): Promise<string> {
   return kept
 }
 
-/** Tells whether this checkout has each package that the one in `dir` runs, in the same version. */
+/** Returns whether this checkout has each package that the one in `dir` runs, in the same version. */
 async function hasDependenciesOf(dir: string): Promise<boolean> {
   const [own, released] = await Promise.all([root, dir].map(readPackages))
   return Object.entries(released ?? {}).every(

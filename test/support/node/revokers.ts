@@ -1,18 +1,19 @@
-// Clients that create and revoke keys on many nodes at once, and check the promise after each write.
+// Clients that create and revoke keys on many nodes at once. After each write, they check that every node
+// that confirmed it already applies it.
 import { expect } from 'chai'
 import { eventually, until } from '../wait.ts'
-import type { Answer, NodeProcess } from './node-process.ts'
+import type { NodeProcess, TestResponse } from './node-process.ts'
 
 export class Revokers {
-  /** Responses from nodes that had confirmed the opposite. */
+  /** Responses that contradict a write that the responding node had confirmed. */
   readonly stale: string[] = []
-  /** Writes that named a node, or failed. */
+  /** Writes that reported a lagging node, or failed. */
   readonly incomplete: string[] = []
-  /** Each writer keeps every tenth key. */
+  /** The keys that were not revoked: about every tenth. */
   readonly kept: string[] = []
   readonly revoked: string[] = []
   /** Requests to these nodes would hang or fail. */
-  readonly away = new Set<NodeProcess>()
+  readonly unreachable = new Set<NodeProcess>()
   readonly #writable: readonly NodeProcess[]
   readonly #proxies: readonly NodeProcess[]
   #repair: Promise<unknown> = Promise.resolve()
@@ -22,7 +23,7 @@ export class Revokers {
     this.#proxies = [...writable, ...dataPlanes]
   }
 
-  /** Adds a route that answers 200 to each key of the consumer `ada`. */
+  /** Adds a route that returns 200 for each key of the consumer `ada`. */
   static async prepare(node: NodeProcess): Promise<void> {
     await node.askGateway('POST', '/routes', { paths: ['/'] })
     await node.askGateway('POST', '/plugins', { name: 'key-auth' })
@@ -30,7 +31,10 @@ export class Revokers {
     await node.askGateway('POST', '/consumers', { username: 'ada' })
   }
 
-  /** @param faults  strike one after the other, evenly spread. Each resolves when it is repaired. */
+  /**
+   * @param faults  injected one after the other, evenly spread over the run. Each resolves when it is
+   *   repaired.
+   */
   async run(
     writers: number,
     revocations: number,
@@ -98,11 +102,14 @@ export class Revokers {
     return isConfirmed
   }
 
-  /** The name of a node has its address, and that of a data plane has a mark instead. */
-  #confirmers({ headers }: Answer): NodeProcess[] {
+  /**
+   * Returns the nodes that confirmed a write. A node's name contains its cluster address, or `data-plane` for
+   * a data plane.
+   */
+  #confirmers({ headers }: TestResponse): NodeProcess[] {
     const lagging = headers.get('x-troop-lagging') ?? ''
     return this.#proxies.filter(
-      (one) => !this.away.has(one) && !lagging.includes(`_${one.clusterAddress ?? 'data-plane'}_`),
+      (one) => !this.unreachable.has(one) && !lagging.includes(`_${one.clusterAddress ?? 'data-plane'}_`),
     )
   }
 

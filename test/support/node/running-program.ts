@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { expect } from 'chai'
 import { nextEvent, until } from '../wait.ts'
 
-/** A process that somebody looks at. */
+/** A child process whose output a test inspects. */
 export class RunningProgram {
   readonly child: ChildProcess
   output = ''
@@ -14,7 +14,7 @@ export class RunningProgram {
     })
   }
 
-  /** Waits until it has printed this; fails if it ends before. */
+  /** Waits until the output matches `pattern`. Fails if the process exits first. */
   async printed(pattern: RegExp): Promise<void> {
     await until(() => this.child.exitCode !== null || pattern.test(this.output))
     expect(this.output).to.match(pattern)
@@ -26,7 +26,7 @@ export class RunningProgram {
     return this.child.exitCode
   }
 
-  /** Ends it, if it has not ended. */
+  /** Stops the process, if it is still running. */
   async remove(): Promise<void> {
     this.child.kill('SIGINT')
     await this.ended()

@@ -1,5 +1,5 @@
-// The two nodes that the files of test/system/everyday share. The first test that asks starts them, and they
-// end with the run. Each test gives its entities names of its own, and leaves both nodes running.
+// The two nodes that the files in test/system/everyday share. They start on first use, and stop at the end of
+// the run. Each test uses unique entity names, and leaves both nodes running.
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -10,7 +10,7 @@ import { TcpProxy } from '../network/tcp-proxy.ts'
 import { root } from '../sources.ts'
 import { until } from '../wait.ts'
 import { NodeGroup } from './node-group.ts'
-import { type Answer, NodeProcess } from './node-process.ts'
+import { NodeProcess, type TestResponse } from './node-process.ts'
 
 const tokens = { write: 'sesame-writes', read: 'sesame-reads' }
 export const asWriter = { authorization: `Bearer ${tokens.write}` }
@@ -35,7 +35,10 @@ after(async () => {
   for (const release of releases.reverse()) await release()
 })
 
-/** Resolves when both nodes run and see each other, also after a test that failed while a node was away. */
+/**
+ * Resolves when both nodes run and see each other, even after a test that failed while a node was
+ * unreachable.
+ */
 export async function sharedCluster(): Promise<SharedCluster> {
   started ??= SharedCluster.start()
   const cluster = await started
@@ -46,9 +49,9 @@ export async function sharedCluster(): Promise<SharedCluster> {
 export class SharedCluster {
   /** Has two workers. */
   readonly one: NodeProcess
-  /** Tests may end this node. */
+  /** Tests may stop this node. */
   readonly two: NodeProcess
-  /** Carries the connections of `two` to Postgres. */
+  /** Proxies the connections of `two` to Postgres. */
   readonly wire: TcpProxy
   readonly line: CommandLine
   readonly #group: NodeGroup
@@ -92,17 +95,17 @@ export class SharedCluster {
   }
 
   /** Writes to the Admin API for services and routes of `one`, and expects success. */
-  async write(method: string, path: string, body?: JsonObject): Promise<Answer> {
+  async write(method: string, path: string, body?: JsonObject): Promise<TestResponse> {
     const answer = await this.one.askGateway(method, path, body, asWriter)
     expect(answer.status, answer.text).to.be.below(300)
     return answer
   }
 
   /**
-   * Adds a service for the upstream, and a route with the path `/<name>`. Resolves with the answer for the
+   * Adds a service for the upstream, and a route with the path `/<name>`. Resolves with the response for the
    * route.
    */
-  async addRoute(name: string, url = this.upstream.url): Promise<Answer> {
+  async addRoute(name: string, url = this.upstream.url): Promise<TestResponse> {
     await this.write('POST', '/services', { name, url })
     return this.write('POST', `/services/${name}/routes`, { name, paths: [`/${name}`] })
   }

@@ -1,9 +1,9 @@
-// Three nodes with two workers each, for system tests that need no settings and end no node. .ci/run
+// Three nodes with two workers each, for system tests that need no settings and stop no node. .ci/run
 // gives all files that import this one to one process (test/runner/jobs.ts), so the nodes start once.
 import { expect } from 'chai'
 import { eventually } from '../wait.ts'
 import { NodeGroup } from './node-group.ts'
-import type { Answer, NodeProcess } from './node-process.ts'
+import type { NodeProcess, TestResponse } from './node-process.ts'
 
 const nodeCount = 3
 
@@ -38,7 +38,7 @@ export async function sharedGroup(): Promise<NodeGroup> {
 
 async function deleteAll(
   path: string,
-  ask: (method: string, path: string) => Promise<Answer>,
+  ask: (method: string, path: string) => Promise<TestResponse>,
 ): Promise<void> {
   for (;;) {
     const { data } = (await ask('GET', path)).body

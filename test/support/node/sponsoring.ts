@@ -1,4 +1,5 @@
-// Helpers for tests of data planes that start while Postgres is down.
+// Helpers for tests of data planes that start while Postgres is down, and so need a sponsor: a control plane
+// that vouches for them.
 import { expect } from 'chai'
 import { runProgram } from '../programs/run-program.ts'
 import { troopProgram } from './bundle.ts'

@@ -1,7 +1,7 @@
 import type { JsonObject } from '../../../src/base/json.ts'
 import { lambdaAt } from './aws-environment.ts'
 
-/** Returns a valid configuration for each plugin that came with 0.7.0. They all call only this port. */
+/** Returns a valid configuration for each plugin that was added in 0.7.0. They all call only this port. */
 export function aiAndFunctionConfigs(port: number): Record<string, JsonObject> {
   const llm = {
     route_type: 'llm/v1/chat',

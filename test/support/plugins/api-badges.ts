@@ -1,5 +1,5 @@
-// A plugin with credentials for the consumers of APIs, as the manual of 0.1.0 and 0.2.0 has it. It has to run
-// unchanged.
+// A plugin with credentials for Kong 0.8 consumers, as printed in the manual of 0.1.0 and 0.2.0. It has to
+// run unchanged.
 import {
   andThen,
   commonFields,
@@ -12,7 +12,7 @@ import {
   sql,
 } from 'troop'
 
-/** `owner` makes the Admin API routes `/consumers/{consumer}/badges`. */
+/** `owner` creates the Admin API routes `/consumers/{consumer}/badges`. */
 const badge = defineEntity({
   name: 'badges',
   fields: {
@@ -54,18 +54,18 @@ export default definePlugin({
     access(request, config, { catalog }) {
       const [code, ...others] = request.headers.all('Badge')
       if (config.hide) request.headers.remove('Badge')
-      // If there are several, the upstream might read another one.
-      if (code === undefined || code === '' || others.length > 0) throw refusal('show your badge')
-      // The lookup returns null if the badge does not exist. If the node cannot tell without Postgres, it
+      // If the request has several badges, the upstream might read another one.
+      if (code === undefined || code === '' || others.length > 0) throw rejection('show your badge')
+      // The lookup returns null if the badge does not exist. If the node cannot decide without Postgres, it
       // throws: do not catch that, so that the client gets 503 instead of 401.
       return andThen(catalog.one(badge, badge.lookups[0], code), (found) => {
-        if (!found) throw refusal('nobody has this badge')
-        return identifyOwner(request, found, catalog, () => refusal('nobody has this badge'))
+        if (!found) throw rejection('nobody has this badge')
+        return identifyOwner(request, found, catalog, () => rejection('nobody has this badge'))
       })
     },
   },
 })
 
-function refusal(why: string): Refusal {
+function rejection(why: string): Refusal {
   return new Refusal(401, why, { 'WWW-Authenticate': 'Badge realm="troop"' })
 }

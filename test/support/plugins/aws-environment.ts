@@ -1,9 +1,9 @@
-// Keeps the library of AWS away from the credentials of this machine, and from every address but a mock's.
+// Keeps the AWS SDK away from the credentials of this machine, and from every address but a mock's.
 import { devNull } from 'node:os'
 
 /**
- * Replaces all variables of AWS in this process, and so in the nodes that it starts.
- * @param mockUrl  stands in for STS and for the metadata of the machine
+ * Replaces all AWS environment variables in this process, and so in the nodes that it starts.
+ * @param mockUrl  replaces STS and the instance metadata service
  * @returns        a function that restores the variables
  */
 export function isolateAws(mockUrl: string): () => void {
@@ -22,7 +22,10 @@ export function isolateAws(mockUrl: string): () => void {
   }
 }
 
-/** Returns a configuration of aws-lambda that calls only this port. Its key turns all other sources off. */
+/**
+ * Returns a configuration of aws-lambda that calls only this port. Its key turns all other credential sources
+ * off.
+ */
 export function lambdaAt(port: number) {
   const address = { host: '127.0.0.1', port, disable_https: true }
   return { ...address, function_name: 'orders', aws_region: 'eu-west-1', aws_key: 'own', aws_secret: 'hush' }

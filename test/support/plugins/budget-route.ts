@@ -36,7 +36,7 @@ export async function startBudgetRoute(service: JsonObject = {}, options: TestGa
     addProxy: (config: JsonObject = {}) =>
       add('ai-proxy', { route_type: 'llm/v1/chat', ...first.fieldsFor('one'), ...config }),
 
-    /** Sends a request, and returns both its ends once the first provider has it. */
+    /** Sends a request, and returns its client side and its provider side once the first provider has it. */
     async open(body: JsonObject, path = chatPath) {
       const { promise, resolve } = Promise.withResolvers<ServerResponse>()
       first.reply = resolve
@@ -46,7 +46,10 @@ export async function startBudgetRoute(service: JsonObject = {}, options: TestGa
       return { client, provider: await promise }
     },
 
-    /** Waits for the count of spent tokens, which a request that can never fit shows. */
+    /**
+     * Waits for the count of used tokens, which it reads from the rejection of a request that exceeds the
+     * entire budget.
+     */
     expectUsed: (tokens: number) =>
       eventually(async () => {
         const { headers } = await post({ ...chat, max_tokens: year, n: 9 })

@@ -5,7 +5,7 @@ import { signedByDate } from './signing.ts'
 import { signedToken } from './token.ts'
 
 export interface CredentialKind {
-  /** Whether it is one of Kong 3's model, for routes. */
+  /** True for a credential of Kong 3 (routes), false for one of Kong 0.8 (APIs). */
   readonly isForRoutes?: true
   /** Whether it can have a `ttl`. */
   readonly expires?: true
@@ -106,7 +106,7 @@ const ofApis: readonly CredentialKind[] = [
   },
 ]
 
-/** Without groups, whose requests are also refused for lack of a key (entity-changes.test.ts). */
+/** Excludes ACL groups, whose requests are also rejected for lack of a key (entity-changes.test.ts). */
 const ofRoutes = ofApis
   .filter(({ isShared }) => !isShared)
   .map(

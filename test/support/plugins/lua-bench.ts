@@ -19,7 +19,7 @@ export class LuaBench {
       ...options,
       clock,
       libraries: [...luaModules, ...(options.libraries ?? [])],
-      // A busy machine must not reach the bound on time.
+      // A busy machine must not reach the time limit.
       bounds: { cpuMs: Infinity, ...options.bounds },
     })
     this.context = {

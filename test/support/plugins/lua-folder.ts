@@ -19,7 +19,7 @@ export async function writeLuaPlugin(dir: string, name: string, code: string): P
   return folder
 }
 
-/** A guard that refuses the user whom `url` returns. It loads that name in a timer of `init_worker`. */
+/** A plugin that rejects the user whose name `url` returns. It loads that name in an `init_worker` timer. */
 export function banList(url: string): string {
   return `local banned
     function Plugin:init_worker()
@@ -38,7 +38,7 @@ export function timerLogger(url: string, bytes: number): string {
     function Plugin:log() ngx.timer.at(0, send, ("x"):rep(${bytes}) .. math.random()) end`
 }
 
-/** Answers with the sorted keys of the list that `configure` has got last, or with `nil`. */
+/** Responds with the sorted keys of the list that `configure` last received, or with `nil`. */
 export const keyList = `local keys = "never configured"
   function Plugin:configure(configs)
     local found = {}

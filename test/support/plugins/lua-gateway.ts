@@ -12,7 +12,7 @@ export function luaOptions(given: Partial<LuaOptions> = {}): LuaOptions {
   return {
     isEnabled: true,
     modules: [],
-    // A busy machine must not reach the bound of time.
+    // A busy machine must not reach the time limit.
     bounds: { instructions: 1_000_000, memoryBytes: 32 * 2 ** 20, cpuMs: 60_000 },
     heldBytesMax: 100_000,
     sharedMemory: sharedDictionaryBuffer(),
@@ -59,7 +59,7 @@ export class LuaGateway {
     this.gateway.lines.length = 0
   }
 
-  /** @throws {Error} as the Admin API refuses the configuration */
+  /** @throws {Error} if the Admin API would reject the configuration */
   async add(
     name: string,
     config: JsonObject,

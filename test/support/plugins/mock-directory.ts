@@ -1,4 +1,4 @@
-// An LDAP server on loopback that answers simple binds (RFC 4511, 4.2).
+// An LDAP server on loopback that responds to simple binds (RFC 4511, 4.2).
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
 import { element, elementsOf, partAt, sequence, tags, text } from '../../../src/base/net/der.ts'

@@ -1,4 +1,4 @@
-// A server that answers in OpenAI's format, or as a test decides.
+// A mock AI provider that responds in OpenAI's format, or as a test scripts it.
 import type { ServerResponse } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { type JsonObject, tryParseObject } from '../../../src/base/json.ts'
@@ -15,7 +15,7 @@ type Reply = (response: ServerResponse, request: ProviderRequest) => unknown
 
 export const mockUsage = { prompt_tokens: 25, completion_tokens: 12, total_tokens: 37 }
 
-export function says(content: string, finish_reason = 'stop'): Reply {
+export function completionWith(content: string, finish_reason = 'stop'): Reply {
   const body = { model: 'exact-model', choices: [{ message: { content }, finish_reason }], usage: mockUsage }
   return (response) => response.setHeader('Content-Type', 'application/json').end(JSON.stringify(body))
 }
@@ -27,7 +27,7 @@ export function failsWith(status: number): Reply {
 
 export class MockProvider extends Upstream {
   readonly asked: ProviderRequest[] = []
-  reply = says('Bonjour')
+  reply = completionWith('Bonjour')
 
   override answer: Upstream['answer'] = async (request, response) => {
     const body = await text(request).catch(() => '')

@@ -49,7 +49,7 @@ export interface ReceivedSpan {
 
 export class OtlpReceiver extends Upstream {
   readonly batches: { readonly headers: IncomingHttpHeaders; readonly body: Buffer }[] = []
-  /** Batches are kept only while it is 200. */
+  /** Batches are kept only while this status is 200. */
   status = 200
   partialSuccess: PartialSuccess | undefined
 

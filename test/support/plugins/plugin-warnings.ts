@@ -1,4 +1,4 @@
-// The warnings that a write of a plugin for routes gets.
+// Returns the warnings that the Admin API gives when a plugin for routes is written.
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { describeWarning, findWarnings } from '../../../src/model/checks/warnings.ts'

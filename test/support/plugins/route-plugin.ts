@@ -32,7 +32,7 @@ export class RoutePlugin {
 
   /**
    * Replaces the configuration.
-   * @throws {Error} as the Admin API refuses it
+   * @throws {Error} if the Admin API would reject it
    */
   async configure(config: JsonObject): Promise<Row> {
     for (const row of this.#rows.splice(0)) this.setup.remove('plugins', row)
@@ -46,7 +46,7 @@ export class RoutePlugin {
     return ask(this.gateway.port, target, { ...request, headers: ['Host', 'test', ...headers] })
   }
 
-  /** Returns why the Admin API refuses it. */
+  /** Returns why the Admin API rejects the configuration. */
   refusalOf(config: JsonObject): Promise<string> {
     return this.configure(config).then(() => 'none', String)
   }

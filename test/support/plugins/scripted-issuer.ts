@@ -1,5 +1,5 @@
-// An OpenID issuer on loopback whose keys and answers a test decides. test/clients has the proofs with a
-// certified one.
+// An OpenID issuer on loopback whose keys and responses a test scripts. The tests in test/clients use a
+// certified issuer.
 import { generateKeyPairSync, hash, type KeyObject, sign } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { text } from 'node:stream/consumers'
@@ -24,9 +24,9 @@ const realm = '/realms/company'
 export class ScriptedIssuer {
   keys = [signingKey('first')]
   isUnreachable = false
-  /** Returns true to take a call over. */
+  /** Returns true if it has handled the request itself. */
   intercept: ((request: IncomingMessage, response: ServerResponse) => boolean) | undefined
-  /** Replaces the origin in the issuer's URLs, for a proxy before it. */
+  /** Replaces the origin in the issuer's URLs, for a proxy in front of it. */
   origin: string | undefined
   /** Results of introspection, by token. */
   opaque: Record<string, JsonObject> = {}
@@ -34,7 +34,7 @@ export class ScriptedIssuer {
   granted: JsonObject = {}
   /** Replace the responses to other calls, by the last part of their paths. */
   answers: Record<string, Answer> = {}
-  /** The last part of each path that was asked for. */
+  /** The last part of each path that was requested. */
   readonly calls: string[] = []
   /** The form of the last call to each endpoint, by the last part of its path. */
   readonly forms: Record<string, Record<string, string>> = {}

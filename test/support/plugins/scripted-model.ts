@@ -1,4 +1,4 @@
-// Stands in for a model with OpenAI's chat format. Each word of its answers is one token.
+// A fake AI model with OpenAI's chat format. Each word of its completions is one token.
 import type { ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -14,7 +14,7 @@ export class ScriptedModel {
   readonly prompts: JsonObject[] = []
   promptTokens = 10
   answerTokens = 5
-  /** Each response waits for it. A stream sends its words first. */
+  /** Each response waits for this promise. A stream sends its words first. */
   pause: Promise<unknown> | undefined
 
   constructor(upstream: Upstream) {

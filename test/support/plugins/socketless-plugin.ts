@@ -19,18 +19,18 @@ import { CatalogWriter } from './writer.ts'
 export interface Sent {
   readonly method?: string
   readonly target?: string
-  /** Names and values in turn. `Host` is `test` unless it is among them. */
+  /** Alternating names and values. `Host` is `test` unless it is among them. */
   readonly headers?: readonly string[]
   /** An error stands for a body that cannot be read. */
   readonly body?: string | Error
   readonly encrypted?: boolean
-  /** Aborts when the client leaves. */
+  /** Aborts when the client disconnects. */
   readonly signal?: AbortSignal
   /** True for a request of `troop explain`. */
   readonly isExplained?: boolean
-  /** Stands for the plugins that run before this one. */
+  /** Simulates the plugins that run before this one. */
   readonly before?: (request: TypedRequest) => void
-  /** Stands for the plugins that run after this one. */
+  /** Simulates the plugins that run after this one. */
   readonly after?: (request: TypedRequest) => void
 }
 
@@ -38,9 +38,9 @@ export interface Outcome {
   /** `passes` if the request would go to the service. */
   readonly status: number | 'passes'
   readonly body: JsonObject | undefined
-  /** Of the response. */
+  /** The headers of the response. */
   readonly headers: Headers
-  /** As the plugin has left it. */
+  /** The request after the plugin has modified it. */
   readonly request: TypedRequest
   /** The arguments of each call to `explain`. */
   readonly reasons: readonly (readonly unknown[])[]
@@ -66,7 +66,7 @@ export class MemoryHost {
     return this as unknown as NodeHost
   }
 
-  /** Returns the fields of the log lines with this sentence. */
+  /** Returns the fields of the log lines with this message. */
   logged(sentence: string): LogFields[] {
     return this.lines.filter((line) => line.sentence === sentence).map(({ fields }) => fields)
   }
@@ -76,7 +76,7 @@ export class SocketlessPlugin extends MemoryHost {
   readonly #plugin: ShippedPlugin
   readonly #phases: Phases
   config: JsonObject = {}
-  /** The last refusal that `outcomeOf` has seen. */
+  /** The last rejection that `outcomeOf` has seen. */
   refusal: Refusal | undefined
 
   /** @param host  replaces services of the host */
@@ -86,7 +86,7 @@ export class SocketlessPlugin extends MemoryHost {
     this.#phases = plugin.open({ ...this.forPlugins, ...host })
   }
 
-  /** @throws {Error} as the Admin API refuses it */
+  /** @throws {Error} if the Admin API would reject the configuration */
   async configure(config: JsonObject = {}): Promise<void> {
     this.config = completeConfig(this.#plugin, await route.complete(this.#plugin.name, config))
   }
@@ -129,7 +129,7 @@ export class SocketlessPlugin extends MemoryHost {
     }
   }
 
-  /** @param headers  names and values in turn */
+  /** @param headers  alternating names and values */
   outcomeWith(...headers: readonly string[]): Promise<string> {
     return this.outcomeOf(requestWith(headers))
   }

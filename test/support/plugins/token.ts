@@ -2,7 +2,7 @@
 import { createHmac } from 'node:crypto'
 import type { JsonObject } from '../../../src/base/json.ts'
 
-/** A part given as text is not encoded. */
+/** A part given as a string is not encoded. */
 export function encodedPart(part: string | JsonObject): string {
   return Buffer.from(typeof part === 'string' ? part : JSON.stringify(part)).toString('base64url')
 }

@@ -1,4 +1,4 @@
-// Sends requests through a validator, and reports its verdict as one string.
+// Sends requests through a validator, and reports its result as one string.
 import { expect } from 'chai'
 import type { RawRequest } from '../proxy/raw-http.ts'
 import type { RoutePlugin } from './route-plugin.ts'
@@ -9,7 +9,7 @@ export const jsonType = ['Content-Type', 'application/json']
  * Returns `valid`, or the status and the message. It also checks that the service got a valid request as it
  * was sent, and an invalid one not at all.
  */
-export async function verdictOf(
+export async function validationResultOf(
   plugin: RoutePlugin,
   target: string,
   headers: readonly string[] = [],

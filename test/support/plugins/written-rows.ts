@@ -1,4 +1,4 @@
-// What the Admin API makes of a written row, without a datastore.
+// Validates and normalizes a row as the Admin API does on a write, without a datastore.
 import { readGateway } from '../../../src/admin/declarative/declarative.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -12,7 +12,7 @@ import { pluginTypes } from '../../../src/node/host/plugins.ts'
 import type { ShippedPlugin } from '../../../src/plugins/api/shipped.ts'
 
 export interface Written {
-  /** Empty if the row is refused. */
+  /** Empty if the row is rejected. */
   readonly row: JsonObject
   /** Empty if the row is valid. */
   readonly refusal: string
@@ -46,17 +46,17 @@ export async function fileErrorsOf(name: string, config: JsonObject): Promise<st
   return (await readGateway([{ name: 'kong.json', bytes }], options)).errors.join('; ')
 }
 
-/** Returns the string fields of a plugin or an entity that a token that can only read does not see. */
-export function maskedTextsOf(subject: ShippedPlugin | Entity): string[] {
+/** Returns the string fields of a plugin or an entity that are masked for a read-only token. */
+export function maskedStringsOf(subject: ShippedPlugin | Entity): string[] {
   const isEntity = 'fields' in subject
-  const given = textsFor(isEntity ? subject.fields : (subject.schema?.fields.config?.fields ?? {}))
+  const given = stringsFor(isEntity ? subject.fields : (subject.schema?.fields.config?.fields ?? {}))
   const shown = isEntity
     ? maskRow(subject, given)
     : (maskRow(entityNamed('plugins'), { name: subject.name, config: given }).config as JsonObject)
   return Object.keys(given).filter((name) => String(shown[name]) !== 'text')
 }
 
-function textsFor(fields: Fields): JsonObject {
+function stringsFor(fields: Fields): JsonObject {
   const texts = Object.entries(fields).filter(([, field]) => (field.elements ?? field).type === 'string')
   return Object.fromEntries(texts.map(([name, { elements }]) => [name, elements ? ['text'] : 'text']))
 }

@@ -47,7 +47,7 @@ export class Browser {
   /** @param program  its path, see program.ts */
   static async start(program: string): Promise<Browser> {
     const dir = await mkdtemp(join(tmpdir(), 'troop-browser-'))
-    // Chromium has several processes, which a process group ends together.
+    // Chromium has several processes, so it gets a process group that can be killed at once.
     const child = spawn(program, [...flags, `--user-data-dir=${dir}`, 'about:blank'], {
       stdio: ['ignore', 'ignore', 'pipe'],
       detached: true,
@@ -61,7 +61,7 @@ export class Browser {
     return browser
   }
 
-  /** Goes on in a private window, which has no cookies, history or service workers. */
+  /** Continues in a private window, which has no cookies, history or service workers. */
   async reset(): Promise<void> {
     this.#session = undefined
     if (this.#context) await this.#ask('Target.disposeBrowserContext', { browserContextId: this.#context })
@@ -97,7 +97,7 @@ export class Browser {
   /** Like `run`, for a function that leaves the page. Resolves when the next page has loaded. */
   async follow<A extends readonly unknown[]>(call: (...values: A) => void, ...values: A): Promise<void> {
     const loaded = this.#heard((message) => message.method === 'Page.loadEventFired')
-    // The timer lets the page reply before it is gone.
+    // The timer lets the page reply before it unloads.
     const expression = `void setTimeout(${call}, 0, ...${JSON.stringify(values)})`
     await Promise.all([loaded, this.#ask('Runtime.evaluate', { expression })])
   }

@@ -100,7 +100,7 @@ export class DebianPostgres {
     await this.#control('start', '-l', join(this.dir, 'log'), '-o', options.join(' '))
   }
 
-  /** Ends all sessions and the sending to the standby at once, as a crash does. */
+  /** Ends all sessions and replication at once, as a crash does. */
   crash(): Promise<void> {
     return this.#control('stop', '-m', 'immediate')
   }

@@ -6,7 +6,7 @@ import { buildGoProgram } from './go-program.ts'
 import { runProgram } from './run-program.ts'
 
 export interface DeckChange {
-  /** The action and decK's word for the entity, e.g. `updating key-auth`. */
+  /** The action and decK's term for the entity, e.g. `updating key-auth`. */
   readonly summary: string
   /** The name of the entity, and the differences of an update. */
   readonly details: string
@@ -20,7 +20,7 @@ export class DeckEngine {
 
   /**
    * @param go      path of the Go command
-   * @param folder  takes the program and its files
+   * @param folder  where to put the program and its files
    * @param origin  of the Admin API
    */
   static async build(go: string, folder: string, origin: string): Promise<DeckEngine> {
@@ -35,12 +35,12 @@ export class DeckEngine {
     this.#origin = origin
   }
 
-  /** Returns the same program for another Admin API, which wants a token. */
+  /** Returns the same program for another Admin API, which requires a token. */
   at(origin: string, token: string): DeckEngine {
     return new DeckEngine(this.#program, this.#file, origin, `Kong-Admin-Token:${token}`)
   }
 
-  /** Makes the gateway hold what the text of a file says, and nothing else. */
+  /** Syncs the gateway to the given file content, and deletes all other entities. */
   async sync(text: string): Promise<readonly DeckChange[]> {
     await writeFile(this.#file, text)
     return parseChanges(await this.#run('sync', this.#file))

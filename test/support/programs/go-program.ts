@@ -17,7 +17,7 @@ export const sharedBuildCache = { GOFLAGS: flags.map((flag) => `'${flag}'`).join
  * minutes. Later ones use Go's cache.
  * @param go      path of the Go command
  * @param name    of the module's folder
- * @param folder  takes the program
+ * @param folder  where to put the program
  */
 export async function buildGoProgram(go: string, name: string, folder: string): Promise<string> {
   const program = join(folder, name)

@@ -41,7 +41,7 @@ const programs = join(root, 'test', 'clients', 'programs')
 
 /**
  * Skips the tests of `context` if the library is missing.
- * @param folder  takes the built program and temporary files
+ * @param folder  where to put the built program and temporary files
  */
 export async function peerCommand(
   context: Mocha.Context,

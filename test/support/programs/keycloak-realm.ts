@@ -1,4 +1,4 @@
-// Does in the manual's realm `company` what an admin does in Keycloak's console.
+// Configures the manual's Keycloak realm `company`, as an admin would in Keycloak's console.
 import type { Json, JsonObject } from '../../../src/base/json.ts'
 import { grant, type Keycloak, type Tokens } from './keycloak.ts'
 
@@ -26,7 +26,7 @@ export class Realm {
     this.#keycloak = keycloak
   }
 
-  /** The realm has the role `staff`, records events, and takes each refresh token once. */
+  /** The realm has the role `staff`, records events, and accepts each refresh token once. */
   static async make(keycloak: Keycloak): Promise<Realm> {
     await keycloak.ask('POST', '', {
       realm: 'company',
@@ -73,7 +73,7 @@ export class Realm {
       email,
       emailVerified: true,
       enabled: true,
-      // Keycloak asks for missing names at the first sign-in.
+      // Keycloak prompts for missing names at the first sign-in.
       firstName: 'Ann',
       lastName: 'Example',
       credentials: [{ type: 'password', value: password }],

@@ -8,19 +8,19 @@ import { skipWithout } from './program.ts'
 const flags = ['--pid', '--net', '--ipc', '--uts', '--mount-proc', '--kill-child']
 const setUp = 'ip link set lo up && echo "$0" > /proc/sys/kernel/hostname && exec "$@"'
 
-/** Skips the tests of `context` if this user may not make namespaces, or fails if TEST_SKIPS is `none`. */
+/** Skips the tests of `context` if this user may not create namespaces, or fails if TEST_SKIPS is `none`. */
 export function requireNamespaces(context: Mocha.Context): void {
   if (spawnSync('unshare', [...flags, 'sh', '-c', setUp, 'probe', 'true']).status === 0) return
   console.warn('      no namespaces on this machine: they need root, unshare and iproute2')
   skipWithout(context, 'the right to make namespaces')
 }
 
-/** Returns the words that run a program under another host name. */
+/** Returns the command prefix that runs a program under another host name. */
 export function onHost(hostName: string): readonly string[] {
   return ['unshare', '--uts', 'sh', '-c', 'echo "$0" > /proc/sys/kernel/hostname && exec "$@"', hostName]
 }
 
-export interface Ended {
+export interface CommandResult {
   readonly code: number | null
   /** Standard output and standard error. */
   readonly output: string
@@ -46,12 +46,12 @@ export class Namespaces {
   }
 
   /** Like `docker exec`. */
-  exec(...command: readonly string[]): Promise<Ended> {
+  exec(...command: readonly string[]): Promise<CommandResult> {
     return this.execIn(['--pid', '--net', '--ipc', '--uts', '--mount'], ...command)
   }
 
   /** @param namespaces  flags of nsenter(1); the command keeps the other namespaces of this process */
-  async execIn(namespaces: readonly string[], ...command: readonly string[]): Promise<Ended> {
+  async execIn(namespaces: readonly string[], ...command: readonly string[]): Promise<CommandResult> {
     const target = ['--target', await this.initPid(), `--wd=${process.cwd()}`]
     const child = spawn('nsenter', [...target, ...namespaces, ...command], { env: this.#env })
     let output = ''

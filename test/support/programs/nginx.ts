@@ -6,14 +6,14 @@ import { join } from 'node:path'
 import { freePort } from '../network/free-port.ts'
 import { inTime, lastLines, nextEvent } from '../wait.ts'
 
-export interface NginxPlace {
+export interface NginxLocation {
   readonly port: number
   /** Directory that nginx serves by default. */
   readonly files: string
 }
 
 /** Returns the `http` block of the configuration. */
-export type NginxConfig = (place: NginxPlace) => string
+export type NginxConfig = (place: NginxLocation) => string
 
 export interface NginxOptions {
   /** With `stream`, the configuration is the block for TCP, which needs `streamModule`. Default: `http`. */
@@ -26,11 +26,11 @@ export interface NginxOptions {
 export const streamModule = '/usr/lib/nginx/modules/ngx_stream_module.so'
 
 export class Nginx {
-  readonly place: NginxPlace
+  readonly place: NginxLocation
   readonly #dir: string
   readonly #child: ChildProcess
 
-  private constructor(dir: string, place: NginxPlace, child: ChildProcess) {
+  private constructor(dir: string, place: NginxLocation, child: ChildProcess) {
     this.#dir = dir
     this.place = place
     this.#child = child
@@ -95,7 +95,7 @@ function configuration(
     }`
 }
 
-/** Resolves when nginx listens, or with its output if it has ended. */
+/** Resolves when nginx listens, or with its output if it has exited. */
 function listening(child: ChildProcess): Promise<string | undefined> {
   let printed = ''
   const outcome = new Promise<string | undefined>((resolve, reject) => {

@@ -13,10 +13,10 @@ import { inTime, lastLines } from '../wait.ts'
 export interface PebbleOptions {
   readonly program: string
   readonly files: PebbleFiles
-  /** The port of 127.0.0.1 at which it checks the challenges of all names. */
+  /** The port of 127.0.0.1 at which pebble checks the challenges of all names. */
   readonly challengePort: number
   readonly lifeSeconds: number
-  /** Makes accounts need one of these external bindings. */
+  /** Requires accounts to have one of these external account bindings. */
   readonly bindings?: readonly (readonly [kid: string, key: string])[]
 }
 
@@ -71,7 +71,7 @@ export class Pebble {
       String(lifeSeconds),
       ...bindings.flat(),
     ]
-    // It still refuses a tenth of the nonces, as a client has to cope with that.
+    // Pebble still rejects a tenth of the nonces, as a client has to cope with that.
     const env = { PEBBLE_VA_NOSLEEP: '1', PEBBLE_AUTHZREUSE: '0', PEBBLE_WFE_NONCEREJECT: '10' }
     const child = spawn(program, args, { env })
     this.#child = child
@@ -92,12 +92,14 @@ export class Pebble {
     await this.#closed
   }
 
-  /** Returns a root of the certificates that it issues: 0 for the usual chain, 1 for the other one. */
+  /**
+   * Returns a root of the certificates that it issues: 0 for the default chain, 1 for the alternate chain.
+   */
   root(chain: 0 | 1): Promise<string> {
     return this.#manage(`/roots/${chain}`)
   }
 
-  /** Makes it advise to renew a certificate at once, as before a revocation. */
+  /** Makes pebble recommend the immediate renewal of a certificate, as before a revocation. */
   async recall(certificate: string): Promise<void> {
     const suggestedWindow = { start: '2020-01-01T00:00:00Z', end: '2020-01-02T00:00:00Z' }
     const advice = { Certificate: certificate, ARIResponse: JSON.stringify({ suggestedWindow }) }

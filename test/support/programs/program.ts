@@ -5,7 +5,10 @@ import { delimiter, join } from 'node:path'
 /** Directories of servers, which PATH often lacks. */
 const besides = ['/usr/local/sbin', '/usr/sbin']
 
-/** Lists the programs that the running test may use, if it belongs to a part of `.ci/release`. */
+/**
+ * This environment variable lists the programs that the running test may use, if it belongs to a part of
+ * `.ci/release`.
+ */
 export const declaredVariable = 'TEST_DECLARED_PROGRAMS'
 
 /** Returns the path of a program. Prints a notice and returns undefined if it is missing or undeclared. */

@@ -1,4 +1,4 @@
-// Runs programs to their end.
+// Runs programs to completion.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 

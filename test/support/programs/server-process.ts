@@ -17,15 +17,15 @@ export class ServerProcess {
 
   /**
    * Resolves once the server accepts connections.
-   * @param args  its arguments, made for the port on which it is to listen on 127.0.0.1
-   * @param formerPort  the port of a stopped server that this one replaces
+   * @param args  returns its arguments, given the port that it must listen on, on 127.0.0.1
+   * @param previousPort  the port of a stopped server that this one replaces
    */
   static async start(
     program: string,
     args: (port: number) => readonly string[],
-    formerPort?: number,
+    previousPort?: number,
   ): Promise<ServerProcess> {
-    const port = formerPort ?? (await freePort())
+    const port = previousPort ?? (await freePort())
     const child = spawn(program, args(port), { stdio: ['ignore', 'pipe', 'pipe'] })
     let output = ''
     for (const stream of [child.stdout, child.stderr]) {

@@ -12,7 +12,7 @@ import { certificate, certificateKey } from '../network/certificate.ts'
 import { freePort } from '../network/free-port.ts'
 import { lastLines, nextEvent, until } from '../wait.ts'
 
-/** Connections of this class itself, which are not counted. */
+/** Connections that this helper opens itself, which are not counted. */
 const probes = 1
 
 export const slapdBase = 'ou=people,dc=example,dc=com'
@@ -20,7 +20,7 @@ export const slapdBase = 'ou=people,dc=example,dc=com'
 export interface SlapdOptions {
   /** Passwords by `uid`. */
   readonly people: Readonly<Record<string, string>>
-  /** True if slapd refuses binds without TLS. */
+  /** True if slapd rejects binds without TLS. */
   readonly demandsTls?: boolean
 }
 

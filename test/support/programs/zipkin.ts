@@ -20,7 +20,7 @@ export class Zipkin {
     this.port = server.port
   }
 
-  /** @param folder  takes the temporary files of Java */
+  /** @param folder  where Java puts its temporary files */
   static async start(java: string, jar: string, folder: string): Promise<Zipkin> {
     // The optimizing compiler would only slow the start.
     const options = ['-XX:TieredStopAtLevel=1', '-XX:-UsePerfData', `-Djava.io.tmpdir=${folder}`]

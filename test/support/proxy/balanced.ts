@@ -32,7 +32,7 @@ export function targetRows(weights: Readonly<Record<string, number>>): TargetRow
   )
 }
 
-/** The passive checks of an upstream that takes a target out after some failures. */
+/** The passive checks of an upstream that marks a target unhealthy after some failures. */
 export function passiveChecks(failures: number, successes = 0): JsonObject {
   const unhealthy = { http_failures: failures, tcp_failures: failures, timeouts: failures }
   return {
@@ -49,7 +49,7 @@ export function addTo(counts: number[], i: number, count = 1): void {
 export class SharedUpstream {
   readonly balancers: readonly Balancer[]
   readonly memories: readonly SharedAddressState[]
-  /** Verdicts that requests have changed. */
+  /** The health state changes that requests have caused (passive checks). */
   readonly changes: string[] = []
   readonly epoch = new Int32Array(new SharedArrayBuffer(4))
   readonly #row: UpstreamRow
@@ -76,7 +76,7 @@ export class SharedUpstream {
     )
   }
 
-  /** @param count  addresses, from the first */
+  /** @param count  the number of addresses to use, starting with the first */
   state(count = this.#addresses.length): UpstreamState {
     return {
       id: 'u',
@@ -94,7 +94,7 @@ export class SharedUpstream {
     Atomics.add(this.epoch, 0, 1)
   }
 
-  /** Choices by address. */
+  /** Returns how often each address was chosen. */
   count(choices: number, choose = () => this.balancers[0]?.choose([])): number[] {
     const counts = this.memories.map(() => 0)
     for (let i = 0; i < choices; i++) {

@@ -14,7 +14,9 @@ export function distinctBytes(name: string, length: number): Buffer {
   return cipher.update(Buffer.alloc(length))
 }
 
-/** Writes pieces of random sizes, often several in one turn. Stops early if the stream closes. */
+/**
+ * Writes pieces of random sizes, often several in one event loop iteration. Stops early if the stream closes.
+ */
 export async function writePieces(stream: Writable, bytes: Buffer, random: Random): Promise<void> {
   const closed = new Promise((resolve) => stream.once('close', resolve))
   for (let at = 0; at < bytes.length && !stream.destroyed; ) {
@@ -27,7 +29,7 @@ export async function writePieces(stream: Writable, bytes: Buffer, random: Rando
 }
 
 export interface Reading {
-  /** The reader waits for this many turns of the event loop after its first chunk. */
+  /** The reader waits for this many event loop iterations after its first chunk. */
   readonly stallTurns: number
   /** The reader calls `close` once it has this many bytes. */
   readonly closeAt?: number | undefined

@@ -2,7 +2,7 @@ import type { EndedRequest } from '../../../src/proxy/stats/ended-request.ts'
 
 let count = 0
 
-/** Returns a request that came after all earlier ones. */
+/** Returns the record of a finished request, ordered after all earlier records. */
 export function endedRequest(
   status: number,
   route = 'orders',

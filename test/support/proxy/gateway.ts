@@ -13,7 +13,7 @@ import type { HttpOutboundOptions } from '../../../src/proxy/outbound/http-outbo
 import { InProcessProxy, type InProcessProxyOptions } from '../../../src/testing/in-process-proxy.ts'
 import { fairClock } from '../base/fair-clock.ts'
 import { certificate, certificateKey } from '../network/certificate.ts'
-import type { Lane } from './lanes.ts'
+import type { ParserPath } from './parser-paths.ts'
 
 export interface TestGatewayOptions
   extends Pick<
@@ -34,7 +34,7 @@ export interface TestGatewayOptions
   readonly plugins?: readonly Plugin[]
   /** Default: `fairClock`. */
   readonly clock?: Clock
-  /** Clock of plugins. Default: `fairClock`, as for the rest. */
+  /** Clock of plugins. Default: `fairClock`, as for the rest of the gateway. */
   readonly pluginClock?: Clock
   readonly trustedIps?: readonly string[]
   /** Both listeners expect the PROXY protocol. */
@@ -51,7 +51,7 @@ export interface TestGatewayOptions
   readonly limits?: Partial<ClientLimits>
   readonly graceMs?: number
   /** Default: `fast`. */
-  readonly lane?: Lane
+  readonly lane?: ParserPath
   /** Default true. */
   readonly http2?: boolean
   /** Request counters of plugins. */
@@ -77,7 +77,7 @@ export class TestGateway extends InProcessProxy {
     super({
       clock: fairClock,
       pluginClock: fairClock,
-      // With `undefined`, proxy-cache takes 16 MiB of its own. Clearing these for each gateway takes long.
+      // With `undefined`, proxy-cache allocates its own 16 MiB. Zeroing that memory for each gateway is slow.
       responseCache: new SharedCache(sharedCacheBuffer(2 ** 18)),
       ...options,
       plugins: [...kong08Plugins, ...(options.plugins ?? [])],

@@ -129,7 +129,7 @@ const options = {
   'grpc.enable_retries': 0,
 }
 
-export interface Told {
+export interface GrpcCallResult {
   readonly message: string
   readonly code: grpc.status
   readonly details: string
@@ -153,7 +153,7 @@ export class GrpcClient {
     metadata: Record<string, string> = {},
     call: grpc.CallOptions = {},
     begun: (call: grpc.ClientUnaryCall) => void = () => {},
-  ): Promise<Told> {
+  ): Promise<GrpcCallResult> {
     let headers: grpc.Metadata | undefined
     const answer = Promise.withResolvers<string>()
     const status = Promise.withResolvers<grpc.StatusObject>()

@@ -9,17 +9,17 @@ import http2, {
 import { certificate } from '../network/certificate.ts'
 import { inTime, nextEvent } from '../wait.ts'
 import {
-  framed,
+  framedHeaders,
   type PendingExchange,
   pairsOf,
   type RawRequest,
   type RawResponse,
   type StreamedResponse,
-  sent,
   tailOf,
+  writeBody,
 } from './raw-http.ts'
 
-export interface Http2Answered {
+export interface Http2Response {
   /** 0 without a response. */
   readonly status: number
   readonly headers: Record<string, string | string[] | undefined>
@@ -55,23 +55,23 @@ export function openHttp2(port: number, ca: string | null = certificate): Client
 const maxSessionMemory = 1000
 
 /** @param body  undefined for a request without a body */
-export function askHttp2(
+export function requestHttp2(
   session: ClientHttp2Session,
   headers: OutgoingHttpHeaders = {},
   body?: string | Buffer,
-): Promise<Http2Answered> {
+): Promise<Http2Response> {
   const stream = session.request(
     { ':authority': 'test', ':path': '/', ...headers },
     { endStream: body === undefined },
   )
   if (body !== undefined) stream.end(body)
-  return answerOf(stream)
+  return readHttp2Response(stream)
 }
 
 /** Resolves with the response when the stream is closed. */
-export async function answerOf(stream: ClientHttp2Stream): Promise<Http2Answered> {
-  let head: Http2Answered['headers'] & { ':status'?: number } = {}
-  let trailers: Http2Answered['trailers']
+export async function readHttp2Response(stream: ClientHttp2Stream): Promise<Http2Response> {
+  let head: Http2Response['headers'] & { ':status'?: number } = {}
+  let trailers: Http2Response['trailers']
   const informed: number[] = []
   const chunks: Buffer[] = []
   stream.on('headers', (headers) => informed.push(headers[':status'] as number))
@@ -105,7 +105,7 @@ export function beginHttp2(
   const { method = 'GET', body, isOpen = false, trailers } = asked
   const pseudo = [':method', method, ':path', target]
   const fields: string[] = []
-  for (const [name, value] of pairsOf(framed(asked))) {
+  for (const [name, value] of pairsOf(framedHeaders(asked))) {
     const lower = name.toLowerCase()
     if (lower === 'host') pseudo.push(':authority', value.trim())
     // The end of the stream ends the body.
@@ -115,15 +115,15 @@ export function beginHttp2(
   const options = { endStream, waitForTrailers: trailers !== undefined }
   const stream = session.request([...pseudo, ...fields], options)
   if (trailers) stream.on('wantTrailers', () => stream.sendTrailers(Object.fromEntries(pairsOf(trailers))))
-  return sent(asked, {
+  return writeBody(asked, {
     body: stream,
-    answer: answeringOf(stream),
+    answer: streamedResponseOf(stream),
     abandon: () => stream.close(constants.NGHTTP2_CANCEL),
   })
 }
 
 /** @throws {Error} with the code ECONNRESET, like HTTP/1.1 connections, if the stream is reset first */
-function answeringOf(stream: ClientHttp2Stream): Promise<StreamedResponse> {
+function streamedResponseOf(stream: ClientHttp2Stream): Promise<StreamedResponse> {
   const informed: RawResponse['informed'][number][] = []
   let trailers = {}
   stream.on('headers', (headers) => informed.push([headers[':status'] as number, fieldsOf(headers)]))

@@ -1,7 +1,7 @@
 // Sends single HTTP/2 frames, also invalid ones (RFC 9113, 4 and 6). Header fields are uncompressed (RFC
 // 7541).
 import type { Duplex } from 'node:stream'
-import { askUntil } from '../wait.ts'
+import { retryUntil } from '../wait.ts'
 import { connectTls } from './raw-http.ts'
 
 export interface Frame {
@@ -138,7 +138,7 @@ export class FrameClient {
 
   /** Resolves with the first matching frame, or undefined if the connection closes first. */
   until(isIt: (frame: Frame) => boolean): Promise<Frame | undefined> {
-    return askUntil(
+    return retryUntil(
       () => this.frames.find(isIt),
       (found) => found !== undefined || this.#isClosed,
       {
@@ -149,7 +149,7 @@ export class FrameClient {
     )
   }
 
-  /** Resolves with `answered`, or the error code of the stream's reset or of the connection's end. */
+  /** Resolves with `answered`, or the error code of the stream's reset or of the connection's GOAWAY. */
   async fate(stream: number): Promise<string> {
     const end = await this.until(
       (frame) =>

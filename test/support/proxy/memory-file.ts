@@ -1,4 +1,4 @@
-// A file for bodies that keeps its blocks in memory, and fails when a test says so.
+// A file for bodies that keeps its blocks in memory, and fails on demand.
 import assert from 'node:assert/strict'
 import { BlockFile, blockBytes } from '../../../src/base/os/block-file.ts'
 

@@ -24,11 +24,11 @@ export interface Forwarding {
   /** Default false, in both models. */
   readonly stripsPath?: boolean
   readonly preservesHost?: boolean
-  /** A route reads a request body without a length ahead, unless this is true. An API always streams it. */
+  /** A route buffers a request body of unknown length, unless this is true. An API always streams it. */
   readonly streamsBodies?: boolean
 }
 
-/** A route or an API that a gateway has. */
+/** A route or an API that is configured in a gateway. */
 export interface Subject {
   readonly id: string
   /** Stores the configuration as it is given, without defaults. Returns the row. */
@@ -49,7 +49,7 @@ export interface Model {
   /** Adds a consumer with a key for key-auth. Returns both rows. */
   addKeyHolder(gateway: TestGateway, username: string, key: string): { consumer: Row; key: Row }
   tableOf(name: Table): string
-  /** Makes what the requests match. Returns what plugins are configured for. */
+  /** Creates the route or API that requests match. Returns the scope for which plugins are configured. */
   open(gateway: TestGateway, upstream: Upstream): Row
   /** Returns a valid configuration with its defaults. */
   complete(plugin: string, config: JsonObject): JsonObject | Promise<JsonObject>
@@ -223,12 +223,12 @@ export class ModelSetup {
 
 /** Defines the tests for each model. */
 export function forEachModel(define: (model: Model) => void): void {
-  describe('for an API', () => define(api))
+  describe('for a Kong 0.8 API', () => define(api))
   describe('for a route', () => define(route))
 }
 
 /** Defines a suite of the proxy: for routes in `npm test`, and for APIs in `.ci/run`. */
 export function forRoutesAndApis(title: string, suite: (model: Model) => void): void {
   describe(`${title}, for a route`, () => suite(route))
-  describe(`${title}, for an API ${slowTag}`, () => suite(api))
+  describe(`${title}, for a Kong 0.8 API ${slowTag}`, () => suite(api))
 }

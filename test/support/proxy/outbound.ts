@@ -1,8 +1,8 @@
-// An outbound for tests that are not about its guards.
+// An `Outbound` (the proxy's upstream side) for tests that are not about its safety checks.
 import { HttpOutbound, type HttpOutboundOptions } from '../../../src/proxy/outbound/http-outbound.ts'
 import { UpstreamTlsContext } from '../../../src/proxy/outbound/upstream-tls-context.ts'
 
-/** By default it is never stale, has no budget for retries, and trusts the system's authorities. */
+/** By default it is never stale, has no retry budget, and trusts the system's authorities. */
 export function createOutbound(
   options: Pick<HttpOutboundOptions, 'clock'> & Partial<HttpOutboundOptions>,
 ): HttpOutbound {

@@ -1,5 +1,5 @@
-// "Which route gets a request?" of docs/reference/proxying.md, sentence by sentence. It shares no code with
-// the router.
+// A reference router that implements "Which route gets a request?" of docs/reference/proxying.md, sentence by
+// sentence. It shares no code with the real router.
 
 export interface PlainRoute {
   readonly id: string
@@ -14,9 +14,9 @@ export interface PlainRoute {
 export interface PlainRequest {
   readonly method: string
   readonly host: string
-  /** Of the listener. */
+  /** The port of the listener. */
   readonly port: number
-  /** Decoded. */
+  /** The decoded path. */
   readonly path: string
   readonly headers: Readonly<Record<string, readonly string[]>>
   readonly serverName: string | undefined
@@ -26,7 +26,7 @@ export interface PlainRequest {
  * Returns the ids of the routes that may get the request: several only where the manual leaves a tie open.
  */
 export function routesFor(routes: readonly PlainRoute[], request: PlainRequest): string[] {
-  let ways = routes.flatMap((route) => waysOf(route, request))
+  let ways = routes.flatMap((route) => candidatesOf(route, request))
   for (let step = 0; step < 7; step++) {
     const best = Math.max(...ways.map(({ criteria }) => criteria[step] as number))
     ways = ways.filter(({ criteria }) => criteria[step] === best)
@@ -36,7 +36,7 @@ export function routesFor(routes: readonly PlainRoute[], request: PlainRequest):
 }
 
 /** A route competes with each of its paths that matches. */
-function waysOf(route: PlainRoute, request: PlainRequest) {
+function candidatesOf(route: PlainRoute, request: PlainRequest) {
   const headers = Object.entries(route.headers ?? {})
   const hosts = route.hosts ?? []
   const isMatch =

@@ -5,14 +5,20 @@ import type { HttpInbound } from '../../../src/proxy/inbound/http-inbound.ts'
 import { slowTag } from '../../runner/jobs.ts'
 import type { TestGateway } from './gateway.ts'
 import { beginHttp2, openHttp2 } from './http2-client.ts'
-import type { Lane } from './lanes.ts'
 import { forRoutesAndApis, type Model, route } from './models.ts'
-import { answeredTo, begin, type PendingExchange, type RawRequest, type RawResponse } from './raw-http.ts'
+import type { ParserPath } from './parser-paths.ts'
+import {
+  begin,
+  type PendingExchange,
+  type RawRequest,
+  type RawResponse,
+  readFullResponse,
+} from './raw-http.ts'
 
 export interface ProtocolVariant {
   readonly title: string
   /** The gateway's HTTP/1.1 parser. */
-  readonly lane: Lane
+  readonly lane: ParserPath
   readonly isHttp2: boolean
   /** Listener that gets the requests. */
   inbound(gateway: TestGateway): HttpInbound
@@ -28,30 +34,32 @@ export interface ProtocolVariant {
 const commonVariants = () => [http1('fast'), http2(true)]
 export const rareVariants = () => [http1('ordinary'), http2(false)]
 
-/** Even in the fast lane, the node:http path serves unusual requests. */
-export function forEachProtocol(title: string, suite: (way: ProtocolVariant) => void): void {
-  for (const way of commonVariants()) describe(`${title}, ${way.title}`, () => suite(way))
-  for (const way of rareVariants()) describe(`${title}, ${way.title} ${slowTag}`, () => suite(way))
+/** Even in the fast path variant, node:http serves unusual requests. */
+export function forEachProtocol(title: string, suite: (variant: ProtocolVariant) => void): void {
+  for (const variant of commonVariants()) describe(`${title}, ${variant.title}`, () => suite(variant))
+  for (const variant of rareVariants())
+    describe(`${title}, ${variant.title} ${slowTag}`, () => suite(variant))
 }
 
 /** Like `forEachProtocol` for routes. APIs run in the common variants only. */
 export function forEachProtocolAndModel(
   title: string,
-  suite: (way: ProtocolVariant, model: Model) => void,
+  suite: (variant: ProtocolVariant, model: Model) => void,
 ): void {
-  for (const way of commonVariants()) forRoutesAndApis(`${title}, ${way.title}`, (model) => suite(way, model))
-  for (const way of rareVariants())
-    describe(`${title}, ${way.title}, for a route ${slowTag}`, () => suite(way, route))
+  for (const variant of commonVariants())
+    forRoutesAndApis(`${title}, ${variant.title}`, (model) => suite(variant, model))
+  for (const variant of rareVariants())
+    describe(`${title}, ${variant.title}, for a route ${slowTag}`, () => suite(variant, route))
 }
 
-export function http1(lane: Lane): ProtocolVariant {
+export function http1(parserPath: ParserPath): ProtocolVariant {
   return {
-    title: `${lane} lane`,
-    lane,
+    title: `${parserPath} lane`,
+    lane: parserPath,
     isHttp2: false,
     inbound: ({ inbound }) => inbound,
     origin: ({ port }) => `http://test:${port}`,
-    ask: ({ port }, target, asked) => answeredTo(begin(port, target, asked)),
+    ask: ({ port }, target, asked) => readFullResponse(begin(port, target, asked)),
     begin: ({ port }, target, asked) => begin(port, target, asked),
   }
 }
@@ -75,7 +83,7 @@ function http2(isEncrypted: boolean): ProtocolVariant {
     origin: (gateway) => `${isEncrypted ? 'https' : 'http'}://test:${portOf(gateway)}`,
     async ask(gateway, target, asked) {
       // A stream reset within a response has another error code than an HTTP/1.1 connection.
-      return answeredTo(beginHttp2(sessionOf(gateway), target, asked)).catch((cause) => {
+      return readFullResponse(beginHttp2(sessionOf(gateway), target, asked)).catch((cause) => {
         throw Object.assign(new Error('the answer broke off', { cause }), { code: 'ECONNRESET' })
       })
     },

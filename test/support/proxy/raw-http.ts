@@ -35,7 +35,7 @@ export interface RawRequest {
 }
 
 export interface PendingExchange {
-  /** Takes the rest of the request body. */
+  /** The stream for the rest of the request body. */
   readonly body: Writable
   /** Resolves with the response head; its body is still to be read. */
   readonly answer: Promise<StreamedResponse>
@@ -57,28 +57,35 @@ export const trusting: ConnectionOptions = { ca: certificate, servername: 'local
  * included.
  */
 export function ask(port: number, target: string, asked: RawRequest = {}): Promise<RawResponse> {
-  return answeredTo(begin(port, target, asked))
+  return readFullResponse(begin(port, target, asked))
 }
 
 /** Like `ask`, but the caller writes the body and reads the response. */
 export function begin(port: number, target: string, asked: RawRequest = {}): PendingExchange {
   const { method = 'GET', agent, tls } = asked
-  const options = { host: '127.0.0.1', port, method, path: target, headers: framed(asked), setHost: false }
+  const options = {
+    host: '127.0.0.1',
+    port,
+    method,
+    path: target,
+    headers: framedHeaders(asked),
+    setHost: false,
+  }
   const request = tls
     ? https.request({ ...options, ...trusting, ...tls, agent: (agent as https.Agent) ?? false })
     : http.request({ ...options, agent: agent ?? false })
   const informed: RawResponse['informed'][number][] = []
   request.on('information', ({ statusCode, headers }) => informed.push([statusCode, headers]))
   const answer = new Promise<StreamedResponse>((resolve, reject) => {
-    request.on('response', (response) => resolve(answeringOf(response, informed))).on('error', reject)
+    request.on('response', (response) => resolve(streamedResponseOf(response, informed))).on('error', reject)
   })
   // Without this, the head would wait for the first chunk of the body.
   if (asked.isOpen) request.flushHeaders()
   if (asked.trailers) request.addTrailers(pairsOf(asked.trailers))
-  return sent(asked, { body: request, answer, abandon: () => request.destroy() })
+  return writeBody(asked, { body: request, answer, abandon: () => request.destroy() })
 }
 
-function answeringOf(response: IncomingMessage, informed: RawResponse['informed']): StreamedResponse {
+function streamedResponseOf(response: IncomingMessage, informed: RawResponse['informed']): StreamedResponse {
   return {
     status: response.statusCode as number,
     reason: response.statusMessage as string,
@@ -91,14 +98,17 @@ function answeringOf(response: IncomingMessage, informed: RawResponse['informed'
 }
 
 /** Returns the headers, with Content-Length or Transfer-Encoding for the body. */
-export function framed({ headers = ['Host', 'test'], body }: RawRequest): readonly string[] {
+export function framedHeaders({ headers = ['Host', 'test'], body }: RawRequest): readonly string[] {
   if (body === undefined) return headers
   if (isInPieces(body)) return [...headers, 'Transfer-Encoding', 'chunked']
   return [...headers, 'Content-Length', String(Buffer.byteLength(body))]
 }
 
 /** Writes the given part of the body. */
-export function sent({ body = [], isOpen = false }: RawRequest, begun: PendingExchange): PendingExchange {
+export function writeBody(
+  { body = [], isOpen = false }: RawRequest,
+  begun: PendingExchange,
+): PendingExchange {
   // After `abandon` the error does not matter.
   begun.answer.catch(() => {})
   begun.body.on('error', () => {})
@@ -112,7 +122,7 @@ function isInPieces(body: string | Buffer | readonly string[]): body is readonly
 }
 
 /** Reads the whole response. */
-export async function answeredTo({ answer }: PendingExchange): Promise<RawResponse> {
+export async function readFullResponse({ answer }: PendingExchange): Promise<RawResponse> {
   const answering = await inTime(answer, 'the head of a response')
   const chunks: Buffer[] = []
   const readBody = async () => {

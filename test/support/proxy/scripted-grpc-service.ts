@@ -1,4 +1,4 @@
-// A service that answers gRPC calls with any frames, also with ones that no library would send.
+// A service that responds to gRPC calls with arbitrary frames, including frames that no library would send.
 import { createServer, type Socket } from 'node:net'
 import { freePort } from '../network/free-port.ts'
 import { nextEvent } from '../wait.ts'
@@ -65,7 +65,7 @@ export class ScriptedCall {
     this.#id = id
   }
 
-  /** @param raw  names and values in turn */
+  /** @param raw  alternating names and values */
   head(raw = grpcHead): this {
     return this.#headers(raw, 0)
   }

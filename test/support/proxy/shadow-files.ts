@@ -1,4 +1,4 @@
-// A small shop, and changes that go wrong although their plans look harmless.
+// The configuration file of a small shop, and changes that break it although their plans look harmless.
 
 // biome-ignore lint/suspicious/noExplicitAny: a test knows the file that it edits
 export type Edit = (file: any) => unknown

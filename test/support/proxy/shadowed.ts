@@ -1,4 +1,5 @@
-// Compares one request with planned plugins in a gateway of this process.
+// Runs one request through a shadow run, which compares the current and the planned plugins, on an in-process
+// gateway.
 import type { Row } from '../../../src/base/json.ts'
 import { ShadowTally } from '../../../src/proxy/forecast/shadow-tally.ts'
 import type { Gateway } from '../../../src/proxy/proxy.ts'

@@ -1,5 +1,5 @@
 // A shop's kong.yml, its everyday requests, twenty mistakes and twenty harmless changes. They were written
-// without knowledge of the shadow run, and are model-labelled.
+// without knowledge of the shadow run, and were labelled by a language model.
 
 // biome-ignore lint/suspicious/noExplicitAny: a test knows the file that it edits
 type Node = any
@@ -197,7 +197,7 @@ export const route = (file: Node, name: string) =>
 export const consumer = (file: Node, name: string) => named(file.consumers, name)
 const plugin = (owner: Node, name: string) => named(owner.plugins, name)
 export const config = (owner: Node, name: string) => plugin(owner, name).config
-export const take = (owner: Node, name: string) =>
+export const removePlugin = (owner: Node, name: string) =>
   owner.plugins.splice(owner.plugins.indexOf(plugin(owner, name)), 1)[0]
 
 export const mistakes: Mistake[] = [
@@ -212,7 +212,7 @@ export const mistakes: Mistake[] = [
     name: 'refunds acl deleted as a supposed duplicate',
     harm: 'opens',
     edit(file) {
-      take(route(file, 'refunds'), 'acl')
+      removePlugin(route(file, 'refunds'), 'acl')
     },
   },
   {
@@ -268,7 +268,7 @@ export const mistakes: Mistake[] = [
     name: 'backoffice basic-auth pasted among the global plugins',
     harm: 'blocks',
     edit(file) {
-      file.plugins.push(take(service(file, 'backoffice'), 'basic-auth'))
+      file.plugins.push(removePlugin(service(file, 'backoffice'), 'basic-auth'))
     },
   },
   {

@@ -61,7 +61,7 @@ export class StrictUpstream {
     socket.on('error', () => {})
     socket.once('close', () => {
       this.#connections.delete(connection)
-      if (connection.unread !== '') this.#recorded.push(broken(connection.unread))
+      if (connection.unread !== '') this.#recorded.push(parseIncomplete(connection.unread))
       look()
     })
   }
@@ -164,7 +164,7 @@ export function valuesOf(fields: readonly string[], name: string): string[] {
 }
 
 /** Parses the incomplete request at the end of a connection. */
-function broken(bytes: string): Recorded {
+function parseIncomplete(bytes: string): Recorded {
   const [head = '', ...body] = bytes.split('\r\n\r\n')
   const [start = '', ...fields] = head.split('\r\n')
   return { line: start.replace(/ HTTP\/1\.1$/, ''), fields, body: body.join('\r\n\r\n'), whole: false }

@@ -1,5 +1,5 @@
-// A service whose servers behave as a test says, on a manual clock. The monitor, the balancers of the
-// workers, the budget for retries and the attempts are the real ones.
+// A service with scripted servers, on a manual clock. The health monitor, the workers' balancers, the retry
+// budget and the attempts use the production code.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Timer } from '../../../src/base/clock.ts'
@@ -34,8 +34,8 @@ import { addTo, targetRows, upstreamRow } from './balanced.ts'
 import { collect } from './gateway.ts'
 
 /**
- * `hangs` accepts a request and never responds; `vanished` accepts no connection; `busy` has no free one in
- * its pool.
+ * `hangs` accepts a request and never responds; `vanished` accepts no connection; `busy` has no free
+ * connection in its pool.
  */
 export type Server =
   | { readonly ms: number; readonly status?: number }
@@ -48,7 +48,7 @@ export type Server =
 export type ChangingServer = (route: string) => Server
 
 export interface TimedServiceOptions {
-  /** Without it, the servers are the addresses of the service's host. */
+  /** Without an upstream, the servers are the addresses of the service's host. */
   readonly upstream?: Row
   readonly service?: Row
   readonly hasBudget?: boolean
@@ -64,7 +64,7 @@ export interface TimedRequest {
   readonly method?: string
   readonly clientAddress?: string
   readonly route?: string
-  /** The client leaves after this time. */
+  /** The client disconnects after this time. */
   readonly patienceMs?: number
   readonly onEnd?: () => void
 }
@@ -76,11 +76,11 @@ interface Receiver extends FailureReceiver {
 export class TimedService {
   readonly clock = new ManualClock()
   readonly counters = new ProxyCounters()
-  /** A test may replace them. */
+  /** The behaviour of each server. A test may replace it. */
   readonly servers: (Server | ChangingServer)[]
-  /** By server. */
+  /** The number of attempts, by server. */
   readonly attempts: number[]
-  /** By what the clients got: a status, or the reason of a failure. */
+  /** The number of requests, by outcome: a status, or the reason of a failure. */
   readonly results: Record<string, number> = {}
   readonly monitor: HealthMonitor
   readonly #contexts: readonly AttemptsContext<Receiver>[]
@@ -150,7 +150,7 @@ export class TimedService {
     return this.upstream.targets.map(({ health }) => health)
   }
 
-  /** The workers take turns. */
+  /** Requests go to the workers in round-robin order. */
   send({ method = 'GET', clientAddress = '', route = 'route', patienceMs, onEnd }: TimedRequest = {}): void {
     let patience: Timer | undefined
     const end = (result: string | number) => {
@@ -196,7 +196,9 @@ export class TimedService {
     await this.pass(ms)
   }
 
-  /** Each client sends its next request when the last one has ended. Returns when all have. */
+  /**
+   * Each client sends its next request when its previous one has finished. Returns when all have finished.
+   */
   run(clients: number, requests: number, request?: TimedRequest): void {
     let unsent = requests
     let open = requests
@@ -212,7 +214,7 @@ export class TimedService {
     await nextTurn()
   }
 
-  /** The addresses of a name take turns, and a retry takes the next one. */
+  /** The addresses of a name are used in round-robin order, and a retry uses the next one. */
   #createAttempt(owner: AttemptOwner<Receiver>): UpstreamAttempt {
     const before = owner.failed?.at(-1)?.address
     const turn = before === undefined ? this.#sent : serverOf(before) + 1

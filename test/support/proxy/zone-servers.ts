@@ -1,4 +1,4 @@
-// The servers of one zone, as a process in its namespace. Each answers with its own address. HTTP and gRPC
+// The servers of one zone, as a process in its namespace. Each responds with its own address. HTTP and gRPC
 // share a port, so one upstream and its probes serve both.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,7 +13,7 @@ export class ZoneServers {
   readonly #child: ChildProcess
   readonly #ended: Promise<unknown>
 
-  /** @param through  the words that run a command in the zone */
+  /** @param through  the command prefix that runs a command in the zone */
   constructor([program, ...words]: readonly string[]) {
     this.#child = spawn(String(program), [...words, process.execPath, import.meta.filename], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
@@ -47,12 +47,12 @@ function main(): void {
   })
 }
 
-/** Returns a function that stops the server. It breaks off HTTP connections, and sends gRPC a GOAWAY. */
+/** Returns a function that stops the server. It aborts HTTP connections, and sends gRPC a GOAWAY. */
 async function serve(address: string): Promise<() => Promise<void>> {
   const http = createHttpServer({ keepAliveTimeout: 0 }, (_, response) =>
     response.setHeader('Content-Type', 'text/plain').end(address),
   )
-  const grpc = createHttp2Server().on('stream', (stream: ServerHttp2Stream) => answerCall(stream, address))
+  const grpc = createHttp2Server().on('stream', (stream: ServerHttp2Stream) => respondToCall(stream, address))
   const closers = new Map<Socket, () => void>()
   const listener = createServer({ noDelay: true }, (socket) => {
     closers.set(socket, () => socket.destroy())
@@ -76,7 +76,7 @@ async function serve(address: string): Promise<() => Promise<void>> {
   }
 }
 
-function answerCall(stream: ServerHttp2Stream, message: string): void {
+function respondToCall(stream: ServerHttp2Stream, message: string): void {
   stream.on('error', () => {}).on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }))
   stream.resume().on('end', () => {
     if (stream.closed) return

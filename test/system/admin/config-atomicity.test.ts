@@ -7,8 +7,8 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { isRunning } from '../../../src/base/os/process.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import { type Answer, type NodeProcess, patientPostgres } from '../../support/node/node-process.ts'
-import { untilDatastoreAnswers } from '../../support/node/recovery.ts'
+import { type NodeProcess, patientPostgres, type TestResponse } from '../../support/node/node-process.ts'
+import { untilDatastoreResponds } from '../../support/node/recovery.ts'
 import { until } from '../../support/wait.ts'
 
 /** Only the message of a commit begins with the guard. pg_stat_activity may cut off its end. */
@@ -38,7 +38,7 @@ describe('a configuration file', () => {
     await wire?.stop()
   })
 
-  const apply = (node: NodeProcess, text: string, options: JsonObject = {}): Promise<Answer> =>
+  const apply = (node: NodeProcess, text: string, options: JsonObject = {}): Promise<TestResponse> =>
     node.askGateway('POST', '/config/apply', {
       files: [{ name: 'kong.yml', text: `_format_version: "3.0"\n${text}` }],
       timeout_ms: 60_000,
@@ -79,7 +79,7 @@ describe('a configuration file', () => {
       return running.length === 0
     })
 
-  const undo = (node: NodeProcess, position: number, options: JsonObject = {}): Promise<Answer> =>
+  const undo = (node: NodeProcess, position: number, options: JsonObject = {}): Promise<TestResponse> =>
     node.askGateway('POST', '/config/undo', { position, timeout_ms: 60_000, ...options })
 
   it('is undone once if two nodes are asked at once, and then on all nodes', async () => {
@@ -171,7 +171,7 @@ ${consumersOf(name, consumers)}`
     })
     await noApplyRuns()
     expect(await count('lost')).to.be.oneOf([0, 50])
-    await untilDatastoreAnswers(remote)
+    await untilDatastoreResponds(remote)
     expect((await apply(remote, consumersOf('lost', 50))).status).to.equal(200)
     expect(await count('lost')).to.equal(50)
   })
@@ -180,7 +180,7 @@ ${consumersOf(name, consumers)}`
     /** Applies 3,000 consumers, and calls `disturb` while their commit waits. */
     async function applyDisturbed(team: string, disturb: (node: NodeProcess, child: number) => unknown) {
       const [node] = group.nodes as [NodeProcess]
-      let applied!: Promise<Answer>
+      let applied!: Promise<TestResponse>
       let child = 0
       await atCommit(async () => {
         applied = apply(node, consumersOf(team, 3000)).catch((error) => error)

@@ -12,7 +12,7 @@ import { localUser } from '../../../src/node/control/local-user.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { CommandLine, type Ran } from '../../support/cli/command-line.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { Issuing } from '../../support/network/issuing.ts'
+import { OpensslIssuer } from '../../support/network/issuing.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { nextEvent } from '../../support/wait.ts'
 
@@ -324,7 +324,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
 
     it('keep the revocation of a client certificate, although its client goes on calling', async function () {
       requireProgram(this, 'openssl')
-      const issuing = new Issuing()
+      const issuing = new OpensslIssuer()
       const by = issuing.authority('tills')
       const { cert, key } = issuing.issue('/CN=till-1', { by })
       issuing.stop()

@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { type Paths, ReportChecker } from '../../support/admin/report-checker.ts'
-import { type Ask, asking, emergencyToken, filesOf, withUsers } from '../../support/admin/users.ts'
+import { type Ask, adminClientOf, emergencyToken, filesOf, withUsers } from '../../support/admin/users.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
@@ -50,7 +50,7 @@ describe('the reports in /openapi.json', () => {
       admin_gui_auth_conf: JSON.stringify({ issuer: issuer.url, ...client }),
     })
     dataPlane = await planes.startDataPlane([controlPlane], { zone: 'ams', keyring_keys: [key.text] })
-    ask = asking(controlPlane, emergencyToken)
+    ask = adminClientOf(controlPlane, emergencyToken)
     document = (await ask('GET /openapi.json')).body
     // A plugin describes its routes itself, in JSON Schema.
     const ownPaths = Object.entries(document.paths).filter(([path]) => !path.startsWith('/proxy-cache'))

@@ -14,7 +14,7 @@ import {
 import { addMarkedRows, marker, showsSecret, uuidKey } from '../../support/model/marked-secrets.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
 
 const tokens = { write: `${marker}-writer`, read: `${marker}-reader`, both: `${marker}-both` }
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` })
@@ -29,7 +29,7 @@ describe('a token that can only read', () => {
 
   const asking =
     (token: string, api: Api = 'askGateway') =>
-    (request: string, body?: JsonObject, headers = {}): Promise<Answer> => {
+    (request: string, body?: JsonObject, headers = {}): Promise<TestResponse> => {
       const [method = '', path = ''] = request.split(' ')
       return node[api](method, path, body, { ...bearer(token), ...headers })
     }
@@ -68,7 +68,7 @@ describe('a token that can only read', () => {
   /**
    * Sends every operation of the API's specification, and returns the answers by `get /services/{services}`.
    */
-  async function walk(api: Api): Promise<Map<string, Answer[]>> {
+  async function walk(api: Api): Promise<Map<string, TestResponse[]>> {
     const [writer, reader] = [asking(tokens.write, api), asking(tokens.read, api)]
     const lists = new Map<string, string[]>()
     const list = async (path: string) => {
@@ -78,7 +78,7 @@ describe('a token that can only read', () => {
       }
       return lists.get(path) as string[]
     }
-    const answers = new Map<string, Answer[]>()
+    const answers = new Map<string, TestResponse[]>()
     for (const [pattern, item] of Object.entries<JsonObject>(
       (await reader('GET /openapi.json')).body.paths,
     )) {
@@ -115,7 +115,7 @@ describe('a token that can only read', () => {
     it(`gets no secret from any route of the Admin API of ${name}, and changes nothing`, async () => {
       const before = await head()
       const answers = [...(await walk(api))]
-      const where = (holds: (answer: Answer) => boolean) =>
+      const where = (holds: (answer: TestResponse) => boolean) =>
         answers.filter(([, all]) => all.some(holds)).map(([operation]) => operation)
       const isGet = (operation: string) => operation.startsWith('get ')
       expect(where(({ text }) => showsSecret(text))).to.deep.equal([])

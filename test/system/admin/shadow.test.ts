@@ -11,7 +11,7 @@ import { Planes } from '../../support/node/planes.ts'
 import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { type Edit, mistakes, shopFile } from '../../support/proxy/shadow-files.ts'
-import { askUntil, nextEvent } from '../../support/wait.ts'
+import { nextEvent, retryUntil } from '../../support/wait.ts'
 
 describe('a shadow run', () => {
   let release: ReleasedCheckout
@@ -108,7 +108,7 @@ describe('a shadow run', () => {
     expect(compared).to.be.above(0)
     expect([planes.group.upstream.requests, await position()]).to.deep.equal([6 * rounds, before])
     const logged = async () => (await readFile(path, 'utf8').catch(() => '')).split('\n').length - 1
-    expect(await askUntil(logged, (lines) => lines >= 6 * rounds)).to.equal(6 * rounds)
+    expect(await retryUntil(logged, (lines) => lines >= 6 * rounds)).to.equal(6 * rounds)
     const metrics = await (await fetch(`http://${edge.listeners.status_listen}/metrics`)).text()
     for (const series of ['requests_total', 'requests_routed_total', 'responses_total{status="200"}'])
       expect(metrics).to.include(`\ntroop_${series} ${3 * rounds}\n`)
@@ -191,7 +191,7 @@ describe('a shadow run', () => {
       'unasked',
     ])
     leaving.abort()
-    await askUntil(
+    await retryUntil(
       () => shadow(mistakes.range),
       ({ answered }) => answered === 2,
     )

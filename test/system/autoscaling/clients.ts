@@ -5,7 +5,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import type { Random } from '../../../src/base/random.ts'
 import { pick } from '../../simulation/chance.ts'
 import { filesOf, tokenHeader } from '../../support/admin/users.ts'
-import { type Answer, send } from '../../support/node/node-process.ts'
+import { send, type TestResponse } from '../../support/node/node-process.ts'
 import { until } from '../../support/wait.ts'
 import { adminToken, type Fleet, type Machine, ports } from './fleet.ts'
 import type { Call, Ending, Exchange, History, Probe } from './history.ts'
@@ -67,7 +67,7 @@ export class Clients {
   }
 
   /** Sends a request to the Admin API, through nginx. */
-  ask(method: string, path: string, body?: JsonObject): Promise<Answer> {
+  ask(method: string, path: string, body?: JsonObject): Promise<TestResponse> {
     return send(method, `${this.#fleet.adminUrl}${path}`, body, tokenHeader(adminToken))
   }
 
@@ -162,7 +162,7 @@ function plannedWrite(n: number) {
     : ({ kind: 'revocation', key: `key-${n}` } as const)
 }
 
-async function timed(request: () => Promise<Answer>): Promise<[Exchange, Answer | undefined]> {
+async function timed(request: () => Promise<TestResponse>): Promise<[Exchange, TestResponse | undefined]> {
   const sentAt = systemClock.monotonic()
   const answer = await request().catch(() => undefined)
   return [{ sentAt, endedAt: systemClock.monotonic(), status: answer?.status ?? 0 }, answer]

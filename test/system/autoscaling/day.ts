@@ -4,7 +4,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
 import { pick, whole } from '../../simulation/chance.ts'
 import { testKey } from '../../support/node/keyring.ts'
-import { askUntil, lastLines, runningNodes, until } from '../../support/wait.ts'
+import { lastLines, retryUntil, runningNodes, until } from '../../support/wait.ts'
 import type { Clients } from './clients.ts'
 import type { Fleet, Machine, Role } from './fleet.ts'
 import type { Probe } from './history.ts'
@@ -138,7 +138,7 @@ export class Day {
     this.#report('the keyring is rotated')
     this.#fleet.keys = [key, former]
     for (const machine of machines) await this.#fleet.writeKeyFile(machine)
-    await askUntil(
+    await retryUntil(
       async () => (await this.#clients.ask('GET', '/keyring')).body,
       ({ keys }) => keys.find(({ id }: { id: string }) => id === key.id)?.nodes.length === machines.length,
     )
@@ -206,7 +206,7 @@ export class Day {
   async #untilHealth(machine: Machine, claim: string, holds: (probe: Probe) => boolean): Promise<void> {
     const { host, node } = machine
     const deadline = systemClock.monotonic() + recoveryMsMax
-    const last = await askUntil(
+    const last = await retryUntil(
       () => this.#clients.probe(machine),
       (probe) => holds(probe) || probe.sentAt > deadline || !runningNodes.has(node),
       { pause: () => systemClock.sleep(probePauseMs) },

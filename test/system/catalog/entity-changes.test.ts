@@ -10,7 +10,7 @@ import {
   sitesCertificateKey,
 } from '../../support/network/certificate.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
 import { connectTls } from '../../support/proxy/raw-http.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { eventually } from '../../support/wait.ts'
@@ -47,13 +47,13 @@ describe('changes of services and routes', () => {
   }
 
   /** The different answers of all workers. */
-  async function seen(path: string, read: (answer: Answer) => unknown = ({ status }) => status) {
+  async function seen(path: string, read: (answer: TestResponse) => unknown = ({ status }) => status) {
     const calls = nodes.flatMap((node) =>
       Array.from({ length: 4 }, () => node.call(path, { headers: { connection: 'close' } })),
     )
     return [...new Set((await Promise.all(calls)).map(read))]
   }
-  const forwarded = ({ status, body }: Answer) => (status === 200 ? body.url : status)
+  const forwarded = ({ status, body }: TestResponse) => (status === 200 ? body.url : status)
 
   it('serves services and routes as the last completed write left them', async () => {
     for (let i = 0; i < rounds; i++) {

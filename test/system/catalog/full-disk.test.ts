@@ -19,7 +19,7 @@ import { type TestDatabase, testDatabase } from '../../support/datastore/postgre
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 import { until } from '../../support/wait.ts'
 
 describe('full disk', () => {

@@ -15,9 +15,9 @@ import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
-import { noKeys } from '../../support/unguarded.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 /** The copy reads these in three pages. */

@@ -6,7 +6,7 @@ import { CommandLine } from '../../support/cli/command-line.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
-import { askUntil, eventually } from '../../support/wait.ts'
+import { eventually, retryUntil } from '../../support/wait.ts'
 
 const [anna, ben] = ['anna:the-token-of-anna', 'ben:the-token-of-ben'] as const
 
@@ -52,7 +52,7 @@ describe('the access settings in troop status', () => {
     await writeFile(file, anna)
     await two.logged(/secrets read again/)
     // A node that a busy machine holds up for a second is left out.
-    const { code, stdout } = await askUntil(
+    const { code, stdout } = await retryUntil(
       () => status(one),
       ({ stdout }) => stdout.includes('differs'),
     )

@@ -7,8 +7,8 @@ import { commands } from '../../../commands/index.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import {
-  faultyFile,
   filledFile,
+  invalidFile,
   markedRelease,
   markedVariables,
 } from '../../support/model/marked-deployment.ts'
@@ -87,7 +87,7 @@ describe('the secrets of the configuration in the output of commands @slow', () 
     line = resources.adopt(await CommandLine.on(group.database), (made) => made.remove())
     node = await group.start()
     const releases = [1, 2, 3].map((release) => [release, markedRelease(release, group.upstream.url)])
-    for (const [name, text] of [...releases, ['filled', filledFile], ['faulty', faultyFile]])
+    for (const [name, text] of [...releases, ['filled', filledFile], ['faulty', invalidFile]])
       await writeFile(join(line.dir, `${name}.yml`), String(text))
     await addMarkedApis((request, body?: JsonObject) => node.ask('POST', request.slice('POST '.length), body))
     await node.ask('POST', '/apis', {

@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import { type Answer, NodeProcess } from '../../support/node/node-process.ts'
+import { NodeProcess, type TestResponse } from '../../support/node/node-process.ts'
 import { eventually } from '../../support/wait.ts'
 
 describe('requests that concern all nodes', () => {
@@ -36,7 +36,10 @@ describe('requests that concern all nodes', () => {
     await wire?.stop()
   })
 
-  const countOf = ({ headers }: Answer) => [headers.get('x-troop-applied'), headers.get('x-troop-lagging')]
+  const countOf = ({ headers }: TestResponse) => [
+    headers.get('x-troop-applied'),
+    headers.get('x-troop-lagging'),
+  ]
   const write = (username: string) => one.askGateway('POST', '/consumers', { username }).then(countOf)
   const purge = () => one.askGateway('DELETE', '/proxy-cache').then(countOf)
   const mark = () => one.askGateway('PUT', `/upstreams/pool/targets/${target}/unhealthy`).then(countOf)
@@ -62,7 +65,7 @@ describe('requests that concern all nodes', () => {
         expect(count).to.deep.equal(['1/2', nameOfTwo])
       expect(await unanswered()).to.deep.equal([nameOfTwo])
     } finally {
-      wire.mend()
+      wire.reconnect()
     }
     await one.logged(/the start from the local copy is completed/)
   })

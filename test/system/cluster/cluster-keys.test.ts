@@ -9,7 +9,7 @@ import { systemRandom } from '../../../src/base/random.ts'
 import { generateKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
 import { connectPsk } from '../../../src/cluster/transport/tls.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
-import { expectRight, KeyedCluster } from '../../support/cluster/keyed-cluster.ts'
+import { expectCorrectStatuses, KeyedCluster } from '../../support/cluster/keyed-cluster.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
@@ -80,7 +80,7 @@ describe('cluster keys', () => {
       results.add(await cluster.write(node))
     })
     try {
-      expectRight(await cluster.underTraffic(nodes, change))
+      expectCorrectStatuses(await cluster.underTraffic(nodes, change))
     } finally {
       isOver = true
       await Promise.all(writers)
@@ -120,7 +120,7 @@ describe('cluster keys', () => {
       expect(await rotate()).to.deep.include({ code: 1, lagging: [name] })
       expect(await shareSecret('after-rotation')).to.deep.equal(['2/3', 401])
       expect(await accepts(remote, await storedKey())).to.equal(false)
-      wire.mend()
+      wire.reconnect()
       await cluster.settled()
       expect(await shareSecret('after-return')).to.deep.equal(['3/3', 200])
     })

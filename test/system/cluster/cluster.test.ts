@@ -9,7 +9,7 @@ import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { untilWhole } from '../../support/node/recovery.ts'
+import { untilAllNodesCounted } from '../../support/node/recovery.ts'
 import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 /** Runs the command line to its end. */
@@ -118,7 +118,7 @@ describe('cluster', () => {
       }
       three.signal('SIGCONT')
       expect(await version(three), 'what it had acknowledged').to.be.at.least(1)
-      await untilWhole(nodes)
+      await untilAllNodesCounted(nodes)
       expect((await change(++last)).headers.get('x-troop-applied')).to.equal('3/3')
       expect(await version(three)).to.equal(last)
       // That it was away is known to all, as one event of its life.

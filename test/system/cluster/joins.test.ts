@@ -3,9 +3,9 @@
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { nameOf } from '../../support/node/far-planes.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { nameOf } from '../../support/node/remote-planes.ts'
 import { onHost, requireNamespaces } from '../../support/programs/namespaces.ts'
 import { until } from '../../support/wait.ts'
 

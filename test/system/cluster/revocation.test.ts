@@ -13,10 +13,10 @@ import { WebSocket, WebSocketServer } from 'ws'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { EventClient } from '../../support/admin/event-client.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
-import { Issuing, isAuthority } from '../../support/network/issuing.ts'
+import { isAuthority, OpensslIssuer } from '../../support/network/issuing.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { askHttp2 } from '../../support/proxy/http2-client.ts'
+import { requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { ask, connect } from '../../support/proxy/raw-http.ts'
 import { eventually, nextEvent } from '../../support/wait.ts'
 
@@ -37,10 +37,10 @@ describe('taking a right away @slow', () => {
   let one: NodeProcess
   let two: NodeProcess
   let service: Server
-  let issuing: Issuing
+  let issuing: OpensslIssuer
 
   before(async () => {
-    issuing = new Issuing()
+    issuing = new OpensslIssuer()
     service = await startEchoService()
     group = await NodeGroup.make()
     line = await CommandLine.on(group.database)
@@ -395,7 +395,7 @@ async function connectInAllWays(port: number, { name, headers = {}, certificate 
     async ask() {
       const [kept, shared, { status, isResumed }] = await Promise.all([
         ask(port, '/', { tls, agent, headers: fields.flat() }),
-        askHttp2(http2, { ':authority': name, ...headers }),
+        requestHttp2(http2, { ':authority': name, ...headers }),
         askOnNewConnection({ ...tls, port, session }, fields),
       ])
       return { keepAlive: kept.status, http2: shared.status, returning: status, isResumed }

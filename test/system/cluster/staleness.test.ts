@@ -5,7 +5,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { askUntil, until } from '../../support/wait.ts'
+import { retryUntil, until } from '../../support/wait.ts'
 
 const maxStalenessMs = 5000
 
@@ -66,7 +66,7 @@ describe('node with cluster.max_staleness', () => {
     before(() => start(false))
     after(stop)
     beforeEach(async () => {
-      wire.mend()
+      wire.reconnect()
       await until(async () => (await cut.call('/a')).status === 200)
     })
 
@@ -75,7 +75,7 @@ describe('node with cluster.max_staleness', () => {
      * second arrives.
      */
     async function firstServedUrl(): Promise<string | undefined> {
-      const { body } = await askUntil(
+      const { body } = await retryUntil(
         () => cut.call('/a'),
         ({ status }) => status === 200,
       )
@@ -99,7 +99,7 @@ describe('node with cluster.max_staleness', () => {
       expect(ready.status).to.equal(503)
       expect(ready.body.reason).to.include('cluster.max_staleness')
       expect((await change()).headers.get('x-troop-applied')).to.equal('1/2')
-      wire.mend()
+      wire.reconnect()
       expect(await firstServedUrl()).to.equal(`/v${version}/a`)
       await until(async () => (await cut.ask('GET', '/ready')).status === 200)
     })
@@ -114,7 +114,7 @@ describe('node with cluster.max_staleness', () => {
       await until(async () => (await change()).headers.get('x-troop-applied') === '1/1')
       // From here on a write is complete: then it must not serve what was before.
       expect((await cut.call('/a')).status).to.equal(503)
-      wire.mend()
+      wire.reconnect()
       await cut.logged(/it has registered anew/, length)
       expect(await firstServedUrl()).to.equal(`/v${version}/a`)
     })

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { Planes } from '../../support/node/planes.ts'
-import { askUntil } from '../../support/wait.ts'
+import { retryUntil } from '../../support/wait.ts'
 
 describe('the reports of a cluster with zones', () => {
   let planes: Planes
@@ -61,7 +61,7 @@ describe('the reports of a cluster with zones', () => {
   it('know the zone of a node that has failed before anybody listed it', async () => {
     edge.signal('SIGKILL')
     await edge.ended()
-    const members = await askUntil(
+    const members = await retryUntil(
       () => list('/cluster'),
       (all) => all.some(({ status }) => status === 'failed'),
     )

@@ -3,14 +3,14 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
+import { insertWithoutEvents } from '../../support/datastore/insert-without-events.ts'
 import { type Columns, idIn, insertNumbered } from '../../support/datastore/numbered-rows.ts'
-import { pastTheLog } from '../../support/datastore/past-the-log.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { Exposition } from '../../support/node/exposition.ts'
-import { applyToAll, untilCurrent, writeToAll } from '../../support/node/far-planes.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { type Launch, NodeProcess, send } from '../../support/node/node-process.ts'
 import { Planes } from '../../support/node/planes.ts'
+import { applyToAll, untilCurrent, writeToAll } from '../../support/node/remote-planes.ts'
 import { eventually } from '../../support/wait.ts'
 import { StallingDisk } from '../faults/stalling-disk.ts'
 import { programUnderTest } from '../memory/limited-node.ts'
@@ -106,6 +106,6 @@ async function addRows(database: TestDatabase, { consumers, tables }: Population
   for (const [name, columns, where] of tables) {
     const table = `gateway_${name}`
     const insert = insertNumbered(table, { id: idIn(name), ...columns }, consumers, where)
-    await pastTheLog(database, table, () => database.query(insert))
+    await insertWithoutEvents(database, table, () => database.query(insert))
   }
 }

@@ -2,7 +2,7 @@
 //
 // A node that has confirmed a position has all changes up to it. A request that is sent afterwards must get
 // the new status. A request that ends before the write begins must get the old one.
-import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
 import { type Change, keyOf } from './changes.ts'
 import type { ProxyClient } from './proxy-client.ts'
 
@@ -26,7 +26,7 @@ export class Ledger {
   }
 
   /** Notes the response to a write, and returns the nodes that it does not name as lagging. */
-  confirm(change: Change, { headers }: Answer, serving: readonly NodeProcess[]): NodeProcess[] {
+  confirm(change: Change, { headers }: TestResponse, serving: readonly NodeProcess[]): NodeProcess[] {
     const position = Number(headers.get('x-troop-position'))
     if (!(position > 0)) throw new Error(`no position for ${change.request.slice(0, 2).join(' ')}`)
     this.#positions.set(change, position)

@@ -5,9 +5,9 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { rowsFile } from '../../../src/catalog/local-copy/sqlite-storage.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
-import { type Answer, type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { type NodeProcess, patientCluster, type TestResponse } from '../../support/node/node-process.ts'
 import { DebianPostgres, requirePostgres } from '../../support/programs/debian-postgres.ts'
-import { askUntil } from '../../support/wait.ts'
+import { retryUntil } from '../../support/wait.ts'
 import type { Access } from '../faults/stalling-disk.ts'
 import { bulkChanges, type Change, consumers, population, singleChanges } from './changes.ts'
 import { CrowdedCluster, copyDirOf, metricsOf, stop } from './crowded-cluster.ts'
@@ -170,11 +170,11 @@ describe('revocations among 20,000 consumers', function () {
   }
 
   /** A failed write may have been stored. Its repetition then has no position, so a later write gives one. */
-  async function write({ request }: Change): Promise<Answer> {
+  async function write({ request }: Change): Promise<TestResponse> {
     const answer = await ask(...request)
     if (answer && answer.status < 300) return answer
     expect(answer?.status ?? 503, `${request.slice(0, 2)}: ${answer?.text}`).to.equal(503)
-    const repeated = await askUntil(
+    const repeated = await retryUntil(
       () => ask(...request),
       (one) => one !== undefined && one.status < 500,
     )
@@ -182,12 +182,12 @@ describe('revocations among 20,000 consumers', function () {
     return writeMark()
   }
 
-  async function writeMark(): Promise<Answer> {
+  async function writeMark(): Promise<TestResponse> {
     const add = () => ask('POST', '/consumers', { username: `mark-${systemRandom.hex(8)}` })
-    return (await askUntil(add, (one) => one?.status === 201)) as Answer
+    return (await retryUntil(add, (one) => one?.status === 201)) as TestResponse
   }
 
-  function ask(...request: Change['request']): Promise<Answer | undefined> {
+  function ask(...request: Change['request']): Promise<TestResponse | undefined> {
     const present = controlPlanes.filter((node) => !away.has(node))
     const node = present[Math.floor(systemRandom.fraction() * present.length)] as NodeProcess
     return node.askGateway(...request).catch(() => undefined)
@@ -196,7 +196,7 @@ describe('revocations among 20,000 consumers', function () {
   /** Finds what a node has missed while it was named as lagging. */
   async function checkEveryChange(): Promise<void> {
     const last = bulkChanges[0] as Change
-    await askUntil(
+    await retryUntil(
       async () => ledger.confirm(last, await writeMark(), cluster.nodes),
       (confirmers) => confirmers.length === cluster.nodes.length,
     )

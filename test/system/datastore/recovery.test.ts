@@ -20,10 +20,10 @@ import { addMarkedRows, markedFile, marker, showsSecret } from '../../support/mo
 import { certificate, certificateKey, rootCertificate } from '../../support/network/certificate.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { type DatastoreAddress, NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { untilWhole } from '../../support/node/recovery.ts'
+import { untilAllNodesCounted } from '../../support/node/recovery.ts'
+import { noKeys, plainDatabase } from '../../support/permissive-options.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
-import { noKeys, plainDatabase } from '../../support/unguarded.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const settings = {
@@ -180,7 +180,7 @@ describe('a lost database', () => {
     expect(await readRows(lost)).to.eql(rowsBefore)
     const identity = await lost.query('select from cluster, datastore_identity')
     expect(identity, 'the next node to start must find the key that the others use').to.have.length(1)
-    await untilWhole([node], writer)
+    await untilAllNodesCounted([node], writer)
     expect((await gateway('PATCH /routes/shop', {})).headers.get('x-troop-applied')).to.equal('1/1')
     expect((await traffic.stop()).get('/key-auth?apikey=brief')).to.have.all.keys('200')
 

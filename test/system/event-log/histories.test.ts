@@ -7,7 +7,7 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { copyData, startStandby } from '../../support/datastore/standby.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { untilDatastoreAnswers, untilWhole } from '../../support/node/recovery.ts'
+import { untilAllNodesCounted, untilDatastoreResponds } from '../../support/node/recovery.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { eventually } from '../../support/wait.ts'
 
@@ -45,7 +45,7 @@ describe('cluster during datastore failures', () => {
   let changes = 0
   /** Waits for both nodes, and expects that a change through `node` is complete. */
   const joined = async (node: NodeProcess) => {
-    await untilWhole(nodes)
+    await untilAllNodesCounted(nodes)
     expect((await addApi(node, `joined-${++changes}`)).headers.get('x-troop-applied')).to.equal('2/2')
   }
 
@@ -79,7 +79,7 @@ describe('cluster during datastore failures', () => {
     await server.stop()
     expect((await addApi(two, 'meanwhile')).status).to.equal(503)
     await server.start()
-    await untilDatastoreAnswers(two)
+    await untilDatastoreResponds(two)
     expect((await addApi(two, 'after')).status).to.equal(201)
     await eventually(async () => expect(await statusOf(one, '/after')).to.equal(200))
     for (const traffic of served) expect((await traffic.stop()).get('/b')).to.have.all.keys('200')

@@ -9,7 +9,7 @@ import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { asReader, asWriter, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 import { until } from '../../support/wait.ts'
 
 describe('a cluster of two nodes', () => {

@@ -16,9 +16,9 @@ import { linkProtocol } from '../../../src/hybrid/tls/greeting.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { type SettingName, settingsList } from '../../../src/settings/settings.ts'
 import { readWholeSnapshot } from '../../support/admin/exports.ts'
-import { asking, tokenHeader } from '../../support/admin/users.ts'
+import { adminClientOf, tokenHeader } from '../../support/admin/users.ts'
 import type { Issued } from '../../support/network/issuing.ts'
-import { clusterKey, GuardedNode, keyringKey, tokens } from '../../support/node/guarded-node.ts'
+import { clusterKey, HardenedNode, keyringKey, tokens } from '../../support/node/hardened-node.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { ask, connectTls, type RawRequest } from '../../support/proxy/raw-http.ts'
@@ -70,7 +70,7 @@ const guardsAfterRestart = {
   'cluster.max_staleness': '500ms',
 }
 
-let guarded: GuardedNode
+let guarded: HardenedNode
 
 const adminCases: Cases = {
   admin_api_token: ['refuses a missing or wrong token', () => expectWriter(tokens.emergency)],
@@ -359,7 +359,7 @@ describe('the settings that are guards', () => {
 describe('a node with all guards on', () => {
   before(async function () {
     requireProgram(this, 'openssl')
-    guarded = new GuardedNode()
+    guarded = new HardenedNode()
     await guarded.start(guards)
     await guarded.addRoute('plain')
   })
@@ -395,7 +395,7 @@ function addressOf(listener: string): Address {
 }
 
 async function adminStatus(token: string, request: string, api?: 'ask'): Promise<number> {
-  return (await asking(guarded.node, token, api)(request)).status
+  return (await adminClientOf(guarded.node, token, api)(request)).status
 }
 
 async function addReader(name: string): Promise<string> {

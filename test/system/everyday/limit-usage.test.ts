@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { PeriodUsages } from '../../../src/model/limit-usage.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
 import { asReader, asWriter, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
 import { chat, ScriptedModel } from '../../support/plugins/scripted-model.ts'
 import { eventually, until } from '../../support/wait.ts'
@@ -131,7 +131,7 @@ describe("a caller's usage of a rate limit", () => {
   const ask = (method: string, path: string, body?: JsonObject, as = asWriter) =>
     cluster.two.askGateway(method, `/plugins/${path}`, body, as)
   /** Returns the counts by period. With local counters, it returns the highest of each. */
-  function spentOf({ body, status, text }: Answer): Record<string, number> {
+  function spentOf({ body, status, text }: TestResponse): Record<string, number> {
     expect(status, text).equal(200)
     const counts: Record<string, number> = {}
     for (const periods of Object.values<PeriodUsages>(body.nodes ?? [body.periods]))

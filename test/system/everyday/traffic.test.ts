@@ -5,7 +5,7 @@ import { WebSocket, WebSocketServer } from 'ws'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { asReader, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
-import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { connectTls, exchange } from '../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../support/wait.ts'
 
@@ -38,7 +38,7 @@ describe('traffic through a cluster', () => {
       [Number(new URL(proxy).port), null],
     ] as const) {
       const session = await connectHttp2(port, ca)
-      const { status, body } = await askHttp2(session, { ':path': '/secure/page' })
+      const { status, body } = await requestHttp2(session, { ':path': '/secure/page' })
       session.destroy()
       expect([status, JSON.parse(body).url]).to.deep.equal([200, '/page'])
     }

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describeError } from '../../../src/base/errors.ts'
 import { removeServers } from '../../support/datastore/postgres.ts'
-import { misused, numberOf, toolArgs } from '../../support/tool-args.ts'
+import { exitWithUsage, numberOf, toolArgs } from '../../support/tool-args.ts'
 import { missing } from './abilities.ts'
 import { type Fault, faults } from './faults.ts'
 import { detailsOf, isKept, type Result, rowOf, writePage } from './report.ts'
@@ -28,7 +28,7 @@ async function main(): Promise<void> {
   const isChosen = ({ name }: Fault) =>
     positionals.length === 0 || positionals.some((word) => name.includes(word))
   const chosen = faults.filter(isChosen)
-  if (chosen.length === 0) misused(usage, `no fault has one of these words: ${positionals.join(', ')}`)
+  if (chosen.length === 0) exitWithUsage(usage, `no fault has one of these words: ${positionals.join(', ')}`)
   const compiled = mkdtempSync(join(tmpdir(), 'troop-compiled-'))
   process.env.NODE_COMPILE_CACHE = compiled
   const campaign = new Campaign(size)

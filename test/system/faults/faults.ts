@@ -212,7 +212,7 @@ const ofTheDatastore: readonly Fault[] = [
       const wire = trial.wire(trial.victim)
       wire.isolate()
       await sleep(awayMs)
-      wire.mend()
+      wire.reconnect()
     },
   },
   {

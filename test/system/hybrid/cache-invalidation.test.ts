@@ -1,7 +1,7 @@
 // Clients write through one node, and at once read through another. cache-under-load.test.ts has the gates.
 import { expect } from 'chai'
 import { Exposition } from '../../support/node/exposition.ts'
-import { untilCurrent } from '../../support/node/far-planes.ts'
+import { untilCurrent } from '../../support/node/remote-planes.ts'
 import { type CachingCluster, fill, read, startCachingCluster, untilRead, write } from './caching-cluster.ts'
 import { OrderClients } from './order-clients.ts'
 
@@ -47,7 +47,7 @@ describe('proxy-cache with invalidation: cluster, on three nodes and two data pl
     wire.cut()
     const [ofNear, ofFar] = [await write(one, '/near'), await write(far, '/far')]
     expect((await read(far, '/near')).version).to.equal(0)
-    wire.mend()
+    wire.reconnect()
     await untilRead(far, '/near', ofNear)
     await untilRead(three, '/far', ofFar)
   })
@@ -62,7 +62,7 @@ describe('proxy-cache with invalidation: cluster, on three nodes and two data pl
     // No node of the mesh remembers the invalidation.
     for (const node of [one, two, three]) node.signal('SIGKILL')
     for (const node of [one, two, three]) await node.revive()
-    wire.mend()
+    wire.reconnect()
     await untilRead(far, '/restart', version)
     await untilCurrent(one, all.length)
   })

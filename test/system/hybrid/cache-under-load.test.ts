@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { blocksOf } from '../../support/manual/code-blocks.ts'
-import { nameOf, untilCurrent, writeToAll } from '../../support/node/far-planes.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { nameOf, untilCurrent, writeToAll } from '../../support/node/remote-planes.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { ServerProcess } from '../../support/programs/server-process.ts'
 import { eventually, until } from '../../support/wait.ts'
@@ -129,7 +129,7 @@ describe('proxy-cache with invalidation: cluster, under load', function () {
     }
     wire.isolate()
     wire.cut()
-    return async () => wire.mend()
+    return async () => wire.reconnect()
   }
 
   async function untilFailed(node: NodeProcess): Promise<void> {

@@ -4,9 +4,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
-import { applyToAll, untilCurrent } from '../../support/node/far-planes.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { linkAddress, Planes } from '../../support/node/planes.ts'
+import { applyToAll, untilCurrent } from '../../support/node/remote-planes.ts'
 import { eventually } from '../../support/wait.ts'
 
 /** `one` and `two` are the control planes of `near` and `far`. */

@@ -2,7 +2,7 @@
 import { appendFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { Issuing } from '../../support/network/issuing.ts'
+import { OpensslIssuer } from '../../support/network/issuing.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { linkAddress, Planes, sharedPair } from '../../support/node/planes.ts'
 import { eventually } from '../../support/wait.ts'
@@ -43,7 +43,7 @@ describe('the certificates of running control planes and data planes @slow', () 
   })
 
   it('shut a data plane out when a reload removes its name, and it says why', async () => {
-    const issuing = new Issuing()
+    const issuing = new OpensslIssuer()
     const root = issuing.authority('Shop')
     const settingsOf = async (name: string) => {
       const { cert: certificate, key } = issuing.issue(`/CN=${name}`, { by: root })

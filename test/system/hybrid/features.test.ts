@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { oldHash } from '../../support/model/passwords.ts'
-import { applyToAll, FarPlanes, untilCurrent, writeToAll } from '../../support/node/far-planes.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { applyToAll, RemotePlanes, untilCurrent, writeToAll } from '../../support/node/remote-planes.ts'
 import { root } from '../../support/sources.ts'
 import { eventually } from '../../support/wait.ts'
 
@@ -39,13 +39,13 @@ const pluginsByRoute: Readonly<Record<string, readonly JsonObject[]>> = {
 }
 
 describe('plugins on data planes', () => {
-  let far: FarPlanes
+  let far: RemotePlanes
   let controlPlane: NodeProcess
   let one: NodeProcess
   let two: NodeProcess
 
   before(async function () {
-    far = await FarPlanes.make(this, 4)
+    far = await RemotePlanes.make(this, 4)
     controlPlane = await far.planes.startControlPlane({ custom_plugins })
     const other = await far.planes.startControlPlane({ custom_plugins })
     const settings = { custom_plugins, trusted_ips: [far.network.here] }
@@ -167,7 +167,7 @@ describe('plugins on data planes', () => {
       expect(await statuses(route, {}, [one]), route).to.deep.equal([200])
     expect(await statuses('/tolerant', {}, [one])).to.deep.equal([429])
 
-    far.wireOf(one).mend()
+    far.wireOf(one).reconnect()
     await untilCurrent(controlPlane, 4)
     expect(await statuses('/oauth', bearer((await issue(one)).body.access_token))).to.deep.equal([200, 200])
     // The request that has passed meanwhile reaches Postgres, so the other data plane grants no second one.

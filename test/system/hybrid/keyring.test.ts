@@ -1,17 +1,17 @@
 // The keyring with a control plane and a data plane. The tests build on each other.
 import { expect } from 'chai'
 import { secretsIn } from '../../support/model/secret-search.ts'
+import { damageStatement, type TestKey, testKey } from '../../support/node/keyring.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 import {
   applyToAll,
-  FarPlanes,
   nameOf,
+  RemotePlanes,
   tracesOf,
   untilCurrent,
   untilResumable,
   writeToAll,
-} from '../../support/node/far-planes.ts'
-import { damageStatement, type TestKey, testKey } from '../../support/node/keyring.ts'
-import type { NodeProcess } from '../../support/node/node-process.ts'
+} from '../../support/node/remote-planes.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const [first, second] = [testKey('first'), testKey('second')]
@@ -23,12 +23,12 @@ const secrets = {
 }
 
 describe('a keyring with data planes', () => {
-  let far: FarPlanes
+  let far: RemotePlanes
   let controlPlane: NodeProcess
   let dataPlane: NodeProcess
 
   before(async function () {
-    far = await FarPlanes.make(this, 2)
+    far = await RemotePlanes.make(this, 2)
     controlPlane = await far.planes.startControlPlane()
     dataPlane = await far.startDataPlane(controlPlane)
     await untilCurrent(controlPlane, 2)
@@ -117,7 +117,7 @@ describe('a keyring with data planes', () => {
     await writeToAll(controlPlane, `DELETE /key-auths/${secrets.rotated}`)
     expect(await statuses(dataPlane, secrets.rotated)).to.deep.equal([200])
 
-    far.wireOf(dataPlane).mend()
+    far.wireOf(dataPlane).reconnect()
     await dataPlane.logged(/the datastore cannot be used/)
     expect(await statuses(dataPlane, secrets.rotated, secrets.clear)).to.deep.equal([503, 503])
     await giveKeys(dataPlane, first)

@@ -3,26 +3,26 @@ import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { CommandLine } from '../../support/cli/command-line.ts'
+import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { linkAddress } from '../../support/node/planes.ts'
 import {
   applyToAll,
-  FarPlanes,
   nameOf,
+  RemotePlanes,
   untilCurrent,
   untilResumable,
   writeToAll,
-} from '../../support/node/far-planes.ts'
-import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { linkAddress } from '../../support/node/planes.ts'
+} from '../../support/node/remote-planes.ts'
 import { onHost } from '../../support/programs/namespaces.ts'
 import { eventually } from '../../support/wait.ts'
 
 describe('a data plane with a local copy', () => {
-  let far: FarPlanes
+  let far: RemotePlanes
   let controlPlane: NodeProcess
   let dataPlane: NodeProcess
 
   before(async function () {
-    far = await FarPlanes.make(this, 1)
+    far = await RemotePlanes.make(this, 1)
     controlPlane = await far.planes.startControlPlane()
     dataPlane = await far.startDataPlane(controlPlane)
     await untilCurrent(controlPlane, 2)
@@ -71,7 +71,7 @@ describe('a data plane with a local copy', () => {
   it('is named by a write meanwhile, and has that write when its link is back', async () => {
     const { headers } = await controlPlane.askGateway('DELETE', '/consumers/ada/key-auth/late')
     expect(headers.get('x-troop-lagging')).to.include('data-plane')
-    far.wireOf(dataPlane).mend()
+    far.wireOf(dataPlane).reconnect()
     await dataPlane.logged(/the start from the local copy is completed/)
     await untilCurrent(controlPlane, 2)
     expect(await statuses('late', 'unused')).to.deep.equal([401, 200])
@@ -92,7 +92,7 @@ describe('a data plane with a local copy', () => {
     await killAndRestart()
     expect(await statuses('kept', 'revoked')).to.deep.equal([200, 401])
 
-    wire.mend()
+    wire.reconnect()
     await dataPlane.logged(/the start from the local copy is completed/)
     await untilCurrent(controlPlane, 2)
     expect(await statuses('kept', 'missed')).to.deep.equal([200, 401])
@@ -111,7 +111,7 @@ describe('a data plane with a local copy', () => {
     await killAndRestart()
     expect(await statuses('kept', 'revoked')).to.deep.equal([200, 401])
 
-    far.wireOf(dataPlane).mend()
+    far.wireOf(dataPlane).reconnect()
     await dataPlane.logged(/the start from the local copy is completed/)
     await untilCurrent(controlPlane, 2)
     expect(await statuses('kept', 'revoked')).to.deep.equal([200, 401])
@@ -130,7 +130,7 @@ describe('a data plane with a local copy', () => {
     expect(await nameOf(clone)).to.match(/^clone-1_data-plane_/)
     expect((await clone.call('/?apikey=cloned')).status).to.equal(401)
 
-    far.wireOf(dataPlane).mend()
+    far.wireOf(dataPlane).reconnect()
     await untilCurrent(controlPlane, 3)
     clone.signal('SIGTERM')
     await clone.ended()

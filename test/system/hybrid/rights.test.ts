@@ -13,8 +13,8 @@ import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { parts } from '../../support/event-log/log.ts'
 import { secretsIn } from '../../support/model/secret-search.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
-import { applyToAll, FarPlanes, nameOf, tracesOf, untilCurrent } from '../../support/node/far-planes.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { applyToAll, nameOf, RemotePlanes, tracesOf, untilCurrent } from '../../support/node/remote-planes.ts'
 import { runProgram } from '../../support/programs/run-program.ts'
 import { root } from '../../support/sources.ts'
 import { LinkTap } from './link-tap.ts'
@@ -33,7 +33,7 @@ const accountKey = 'the-key-of-an-acme-account'
 const apiKey = 'a-key-that-data-planes-need'
 
 describe('the rights of a data plane', () => {
-  let far: FarPlanes
+  let far: RemotePlanes
   let database: TestDatabase
   let controlPlane: NodeProcess
   let dataPlane: NodeProcess
@@ -43,7 +43,7 @@ describe('the rights of a data plane', () => {
   let tables: string[]
 
   before(async function () {
-    far = await FarPlanes.make(this, 1)
+    far = await RemotePlanes.make(this, 1)
     database = far.planes.group.database
     controlPlane = await far.planes.startControlPlane({ custom_plugins })
     await applyToAll(controlPlane, {

@@ -2,14 +2,14 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { unknownNodeWaitMs } from '../../../src/cluster/membership/roster.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 import {
   applyToAll,
-  FarPlanes,
+  RemotePlanes,
   untilCurrent,
   untilResumable,
   writeToAll,
-} from '../../support/node/far-planes.ts'
-import type { NodeProcess } from '../../support/node/node-process.ts'
+} from '../../support/node/remote-planes.ts'
 import { eventually } from '../../support/wait.ts'
 
 const { dataPlanes, routes, kilobitsPerSecond } = process.env.TEST_FULL_SIZE
@@ -18,7 +18,7 @@ const { dataPlanes, routes, kilobitsPerSecond } = process.env.TEST_FULL_SIZE
 
 describe('hybrid mode at size', function () {
   if (process.env.TEST_FULL_SIZE) this.timeout(900_000)
-  let far: FarPlanes
+  let far: RemotePlanes
 
   afterEach(() => far?.remove())
 
@@ -26,7 +26,7 @@ describe('hybrid mode at size', function () {
   const sessions = `from pg_stat_activity where datname = current_database() and application_name like 'troop%'`
 
   it(`holds no further connection to Postgres for ${dataPlanes} idle data planes`, async function () {
-    far = await FarPlanes.make(this, dataPlanes)
+    far = await RemotePlanes.make(this, dataPlanes)
     const controlPlane = await far.planes.startControlPlane()
     const connections = async () => (await query(`select ${sessions}`)).length
     // An idle node sends its statements over the connection on which it listens.
@@ -38,7 +38,7 @@ describe('hybrid mode at size', function () {
   })
 
   it('fetches less than a twentieth of 10,000 entities when a data plane restarts', async function () {
-    far = await FarPlanes.make(this, 1)
+    far = await RemotePlanes.make(this, 1)
     await query(`
       set local troop.bulk = on;
       insert into gateway_services (id, created_at, updated_at, name, host, port, protocol, enabled)
@@ -86,7 +86,7 @@ describe('hybrid mode at size', function () {
   })
 
   it(`loads ${routes} routes over a slow link, while writes name the node and do not wait for it`, async function () {
-    far = await FarPlanes.make(this, 1)
+    far = await RemotePlanes.make(this, 1)
     await query(`
       set local troop.bulk = on;
       insert into gateway_services (id, created_at, updated_at, name, host, port, protocol, enabled)

@@ -3,9 +3,9 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { testServer } from '../../support/datastore/postgres.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
-import { applyToAll, untilResumable } from '../../support/node/far-planes.ts'
 import { MemoryGroup, requireMemoryLimits } from '../../support/node/memory-limit.ts'
 import { Planes } from '../../support/node/planes.ts'
+import { applyToAll, untilResumable } from '../../support/node/remote-planes.ts'
 import { troopOn } from '../../support/node/sponsoring.ts'
 
 const consumers = 100_000

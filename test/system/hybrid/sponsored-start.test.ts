@@ -4,6 +4,9 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { secretsIn } from '../../support/model/secret-search.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
+import { testKey } from '../../support/node/keyring.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { linkAddress, Planes } from '../../support/node/planes.ts'
 import {
   applyToAll,
   nameOf,
@@ -11,10 +14,7 @@ import {
   untilCurrent,
   untilResumable,
   writeToAll,
-} from '../../support/node/far-planes.ts'
-import { testKey } from '../../support/node/keyring.ts'
-import type { NodeProcess } from '../../support/node/node-process.ts'
-import { linkAddress, Planes } from '../../support/node/planes.ts'
+} from '../../support/node/remote-planes.ts'
 import { expectWaiting, troopOn } from '../../support/node/sponsoring.ts'
 import { credentialKinds } from '../../support/plugins/credentials.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'

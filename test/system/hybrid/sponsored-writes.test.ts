@@ -3,10 +3,10 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
-import { applyToAll, nameOf, untilCurrent, untilResumable } from '../../support/node/far-planes.ts'
 import { kongDatabase } from '../../support/node/kong-database.ts'
 import { type NodeProcess, patientCluster, patientPostgres } from '../../support/node/node-process.ts'
 import { linkAddress, Planes } from '../../support/node/planes.ts'
+import { applyToAll, nameOf, untilCurrent, untilResumable } from '../../support/node/remote-planes.ts'
 import { troopOn } from '../../support/node/sponsoring.ts'
 import { eventually, until } from '../../support/wait.ts'
 
@@ -129,18 +129,18 @@ describe('writes beside a sponsor that is cut off from Postgres', () => {
     })
 
   it('succeed once the link is back', async () => {
-    link.mend()
+    link.reconnect()
     await untilWritesSucceed()
   })
 
   it('name the data plane itself once the sponsor has registered it', async () => {
     cut(link)
-    toPostgres.mend()
+    toPostgres.reconnect()
     await sponsor.logged(/the start from the local copy is completed/)
     await untilCurrent(writer, 2)
     const { key, lagging } = await revoke()
     expect([lagging, await statusOf(key)]).to.deep.equal([[await nameOf(dataPlane)], 200])
-    link.mend()
+    link.reconnect()
     await dataPlane.logged(/the start from the local copy is completed/)
     await untilWritesSucceed()
     dataPlane.signal('SIGQUIT')
@@ -160,11 +160,11 @@ describe('writes beside a sponsor that is cut off from Postgres', () => {
     const from = `postgres://${user}:${password}@${host}:${port}/${database}`
     const imported = troopOn(writer, 'config', 'import-kong', '--from', from, '--replace', '--timeout', '15s')
     await Promise.race([imported, until(async () => (await head()) > before)])
-    toPostgres.mend()
+    toPostgres.reconnect()
     const output = await imported
     expect(output).to.include(await nameOf(dataPlane))
     expect(await statusOf('key-0')).to.equal(200)
-    link.mend()
+    link.reconnect()
     await eventually(async () => expect(await statusOf('key-0')).to.equal(404))
   })
 })

@@ -4,15 +4,15 @@ import { rm } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { troopProgram } from '../../support/node/bundle.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { Planes } from '../../support/node/planes.ts'
 import {
   applyToAll,
   nameOf,
   untilCurrent,
   untilResumable,
   writeToAll,
-} from '../../support/node/far-planes.ts'
-import type { NodeProcess } from '../../support/node/node-process.ts'
-import { Planes } from '../../support/node/planes.ts'
+} from '../../support/node/remote-planes.ts'
 import { eventually } from '../../support/wait.ts'
 import { copyDirOf } from '../consumers/crowded-cluster.ts'
 import { LinkTap } from './link-tap.ts'

@@ -1,7 +1,7 @@
 // Switching the keyring on, rotating it and switching it off, on two nodes.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { type Ask, asking, filesOf } from '../../support/admin/users.ts'
+import { type Ask, adminClientOf, filesOf } from '../../support/admin/users.ts'
 import { addMarkedRows, markedFile, showsSecret, uuidKey } from '../../support/model/marked-secrets.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -44,9 +44,9 @@ describe('an activation of the keyring', () => {
   before(async () => {
     group = await NodeGroup.make()
     const keyless = await group.start()
-    ask = asking(keyless, '')
+    ask = adminClientOf(keyless, '')
     expect((await ask('POST /config/apply', filesOf(markedFile()))).body.errors).to.deep.equal([])
-    await addMarkedRows(ask, asking(keyless, '', 'ask'))
+    await addMarkedRows(ask, adminClientOf(keyless, '', 'ask'))
     const routes = [{ name: 'open', paths: ['/open'], plugins: [{ name: 'key-auth' }] }]
     await ask(
       'POST /config/apply',
@@ -59,7 +59,7 @@ describe('an activation of the keyring', () => {
 
   it('is refused while a node lacks the key, and names that node', async () => {
     const { node: name } = (await ask('GET /cluster')).body
-    const { status, body } = await asking(nodes[1] as NodeProcess, '')('POST /keyring/activate', {
+    const { status, body } = await adminClientOf(nodes[1] as NodeProcess, '')('POST /keyring/activate', {
       key: first.id,
     })
     expect([status, body.message]).to.deep.equal([

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { type Ask, asking, filesOf } from '../../support/admin/users.ts'
+import { type Ask, adminClientOf, filesOf } from '../../support/admin/users.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { damageStatement, testKey } from '../../support/node/keyring.ts'
@@ -63,8 +63,8 @@ describe('damaged values', () => {
       trusted_ips: ['127.0.0.1'],
       keyring_keys: [key.text, other.text],
     })
-    ask = asking(node, '')
-    askApis = asking(node, '', 'ask')
+    ask = adminClientOf(node, '')
+    askApis = adminClientOf(node, '', 'ask')
     await addRoute('open')
   })
   afterEach(() => eventually(async () => expect(await problems()).to.deep.equal([])))

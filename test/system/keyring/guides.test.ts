@@ -6,7 +6,7 @@ import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { SealingKey } from '../../../src/base/keyring.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import { type Ask, asking, emergencyToken, filesOf, withUsers } from '../../support/admin/users.ts'
+import { type Ask, adminClientOf, emergencyToken, filesOf, withUsers } from '../../support/admin/users.ts'
 import { Reader } from '../../support/manual/reader.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
 import { testKey } from '../../support/node/keyring.ts'
@@ -37,7 +37,7 @@ describe('the guides on keys and losses', () => {
       { ...withUsers, admin_listen: await freeAddress(), cluster: patientCluster },
     )
     resources.defer('node', () => node.remove())
-    ask = asking(node, emergencyToken)
+    ask = adminClientOf(node, emergencyToken)
     await mkdir(join(node.dir, 'etc'))
     env = {
       PATH: [bin, process.env.PATH].join(delimiter),

@@ -7,7 +7,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import type { Store } from '../../../src/datastore/rows/store.ts'
 import { tableOf } from '../../../src/model/stored.ts'
 import { acmeAccounts, acmeOrders } from '../../../src/plugins/shipped/acme/acme-entities.ts'
-import { type Ask, asking, emergencyToken, filesOf } from '../../support/admin/users.ts'
+import { type Ask, adminClientOf, emergencyToken, filesOf } from '../../support/admin/users.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { addMarkedApis, marker } from '../../support/model/marked-secrets.ts'
 import { kongSchema } from '../../support/node/kong-database.ts'
@@ -63,7 +63,11 @@ export async function writeAsKong(database: Pick<TestDatabase, 'query'>, url: st
 }
 
 export async function writeByApi(node: NodeProcess, url: string): Promise<void> {
-  const [gateway, apis, word] = [asking(node, emergencyToken), asking(node, emergencyToken, 'ask'), words.api]
+  const [gateway, apis, word] = [
+    adminClientOf(node, emergencyToken),
+    adminClientOf(node, emergencyToken, 'ask'),
+    words.api,
+  ]
   for (const [kind, rows] of Object.entries(markedEntities({ word, url })))
     for (const row of rows) {
       const path = `/${paths[kind] ?? kind}/${row.id}`
@@ -84,7 +88,7 @@ export async function writeByApi(node: NodeProcess, url: string): Promise<void> 
 
 /** A large file is applied by a child process, and with other triggers. */
 export async function writeByFiles(node: NodeProcess, url: string): Promise<void> {
-  const gateway = asking(node, emergencyToken)
+  const gateway = adminClientOf(node, emergencyToken)
   await succeed(gateway, 'POST /config/apply', filesOf(markedEntities({ word: words.smallFile, url })))
   const { consumers = [], ...others } = markedEntities({ word: words.largeFile, url })
   const crowd = Array.from({ length: 1500 }, (_, i) => ({
@@ -97,8 +101,8 @@ export async function writeByFiles(node: NodeProcess, url: string): Promise<void
 /** Has both models issue codes and tokens, and stores a session. Returns what the clients got. */
 export async function writeByTraffic(node: NodeProcess, url: string): Promise<string[]> {
   const [gateway, apis, word] = [
-    asking(node, emergencyToken),
-    asking(node, emergencyToken, 'ask'),
+    adminClientOf(node, emergencyToken),
+    adminClientOf(node, emergencyToken, 'ask'),
     words.traffic,
   ]
   const oauth2 = { name: 'oauth2', config: { enable_authorization_code: true, provision_key: word } }
@@ -167,8 +171,8 @@ export async function writeAsAcme(store: Store): Promise<void> {
 /** Postgres and the node may log what they refuse. */
 export async function writeInVain(node: NodeProcess): Promise<void> {
   const [gateway, apis, key] = [
-    asking(node, emergencyToken),
-    asking(node, emergencyToken, 'ask'),
+    adminClientOf(node, emergencyToken),
+    adminClientOf(node, emergencyToken, 'ask'),
     words.refused,
   ]
   await succeed(gateway, 'POST /consumers/user/key-auth', { key })

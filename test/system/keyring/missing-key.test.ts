@@ -9,11 +9,11 @@ import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { loadConfig } from '../../../src/settings/config.ts'
 import { exportWholeCopy } from '../../support/admin/exports.ts'
-import { expectRight, KeyedCluster, takeReport } from '../../support/cluster/keyed-cluster.ts'
+import { expectCorrectStatuses, KeyedCluster, takeReport } from '../../support/cluster/keyed-cluster.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
-import { nameOf } from '../../support/node/far-planes.ts'
 import { type TestKey, testKey } from '../../support/node/keyring.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { nameOf } from '../../support/node/remote-planes.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const [first, second, foreign] = [testKey('first'), testKey('second'), testKey('foreign')]
@@ -179,7 +179,7 @@ describe('nodes with sealed copies', () => {
 
     await giveKeys(two, first, second)
     await started
-    expectRight(await cluster.visit(two))
+    expectCorrectStatuses(await cluster.visit(two))
     expect(await statusOf(two, 'later-secret')).to.equal(200)
     expect((await two.askGateway('GET', '/key-auths/later-secret')).body.key).to.equal('later-secret')
     expect(await exportOf(two)).to.equal(exported)
@@ -235,7 +235,7 @@ describe('nodes with sealed copies', () => {
       await untilReady(two)
       await settled()
     })
-    expectRight(statuses)
+    expectCorrectStatuses(statuses)
     for (const node of cluster.nodes) {
       expect([await statusOf(node, 'fetched-secret'), await statusOf(node, 'lost-secret')]).to.deep.equal([
         200, 401,
@@ -257,7 +257,7 @@ describe('nodes with sealed copies', () => {
     await two.launch()
     await settled()
     expect(two.output).to.include(`sealed with the key ${first.id}`).and.include('local copy set aside')
-    expectRight(await cluster.visit(two))
+    expectCorrectStatuses(await cluster.visit(two))
 
     await giveKeys(two, first, second)
     const [kept = ''] = await readdir(setAsideOf(two))

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
-import { type Ask, asking, filesOf } from '../../support/admin/users.ts'
+import { type Ask, adminClientOf, filesOf } from '../../support/admin/users.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
 import {
@@ -77,8 +77,8 @@ for (const [version, commit] of Object.entries(releases))
       )
       group.nodes.push(older)
       await older.launch()
-      await fillApis(asking(older, '', 'ask'), group.upstream.url)
-      if (hasRoutes) await fillRoutes(asking(older, ''), group.upstream.url, version)
+      await fillApis(adminClientOf(older, '', 'ask'), group.upstream.url)
+      if (hasRoutes) await fillRoutes(adminClientOf(older, ''), group.upstream.url, version)
       await stop(older)
       const requirements = await readRequirements()
       current = await group.start({ keyring_keys: [first.text, second.text] })

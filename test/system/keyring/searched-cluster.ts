@@ -6,12 +6,12 @@ import { promisify } from 'node:util'
 import pg from 'pg'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import { asking, emergencyToken, tokenHeader, withUsers } from '../../support/admin/users.ts'
+import { adminClientOf, emergencyToken, tokenHeader, withUsers } from '../../support/admin/users.ts'
 import { readFiles, secretsIn } from '../../support/model/secret-search.ts'
-import { type Answer, NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { untilWhole } from '../../support/node/recovery.ts'
+import { NodeProcess, patientCluster, type TestResponse } from '../../support/node/node-process.ts'
+import { untilAllNodesCounted } from '../../support/node/recovery.ts'
 import { DebianPostgres, requirePostgres } from '../../support/programs/debian-postgres.ts'
-import { askUntil } from '../../support/wait.ts'
+import { retryUntil } from '../../support/wait.ts'
 
 /** Troop's tables are there, since Kong's are in `public`. */
 export const schema = 'troop_beside_public'
@@ -66,14 +66,14 @@ export class SearchedCluster {
     return node
   }
 
-  ask(request: string, body?: JsonObject): Promise<Answer> {
-    return asking(this.nodes[0] as NodeProcess, emergencyToken)(request, body)
+  ask(request: string, body?: JsonObject): Promise<TestResponse> {
+    return adminClientOf(this.nodes[0] as NodeProcess, emergencyToken)(request, body)
   }
 
   /** Waits until each node has all changes, and a complete copy. */
   async settled(): Promise<void> {
-    await untilWhole(this.nodes, tokenHeader(emergencyToken))
-    await askUntil(
+    await untilAllNodesCounted(this.nodes, tokenHeader(emergencyToken))
+    await retryUntil(
       async () => (await this.ask('GET /cluster')).body.data as JsonObject[],
       (nodes) => nodes.every(({ copy }) => copy === 'complete'),
     )

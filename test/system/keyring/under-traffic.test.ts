@@ -1,14 +1,14 @@
 // Activations on two nodes with a read replica, while clients use credentials and administrators change them.
 import { expect } from 'chai'
 import pg from 'pg'
-import { type Ask, asking, filesOf } from '../../support/admin/users.ts'
+import { type Ask, adminClientOf, filesOf } from '../../support/admin/users.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { startStandby } from '../../support/datastore/standby.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import { type Answer, type NodeProcess, patientPostgres } from '../../support/node/node-process.ts'
-import { untilWhole } from '../../support/node/recovery.ts'
-import { askUntil, until } from '../../support/wait.ts'
+import { type NodeProcess, patientPostgres, type TestResponse } from '../../support/node/node-process.ts'
+import { untilAllNodesCounted } from '../../support/node/recovery.ts'
+import { retryUntil, until } from '../../support/wait.ts'
 
 const [first, second] = [testKey('first'), testKey('second')]
 const client = { client_id: 'app', client_secret: 'secret-of-app' }
@@ -16,9 +16,12 @@ const client = { client_id: 'app', client_secret: 'secret-of-app' }
 type Headers = Record<string, string>
 
 /** Returns the headers of a new credential, and a function that revokes it. */
-type Issue = (node: NodeProcess, name: string) => Promise<[Headers, (node: NodeProcess) => Promise<Answer>]>
+type Issue = (
+  node: NodeProcess,
+  name: string,
+) => Promise<[Headers, (node: NodeProcess) => Promise<TestResponse>]>
 
-function expectStatus(answer: Answer, status: number): Answer {
+function expectStatus(answer: TestResponse, status: number): TestResponse {
   expect(answer.status, answer.text).to.equal(status)
   return answer
 }
@@ -45,7 +48,7 @@ const issuers: Readonly<Record<string, Issue>> = {
     const headers = { cookie: login.headers.get('set-cookie')?.split(';')[0] as string }
     // A slow activation can delay the row for longer than a login waits. Its cookie then says that the row is
     // pending, and the first request that finds the row replaces it.
-    const found = await askUntil(
+    const found = await retryUntil(
       () => node.call('/session', { headers }),
       ({ status }) => status === 200,
     )
@@ -87,7 +90,7 @@ describe('activations under traffic', () => {
     Promise.all(nodes.map(async (node) => (await node.call(path, { headers })).status))
   const storedKeys = () => group.database.query('select key from gateway_keyauth_credentials order by id')
   const untilWaiting = (event: string, count: number) =>
-    askUntil(
+    retryUntil(
       () => group.database.query('select from pg_stat_activity where wait_event = $1', [event]),
       ({ length }) => length >= count,
     )
@@ -117,9 +120,9 @@ describe('activations under traffic', () => {
     }
     const settings = { postgres, trusted_ips: ['127.0.0.1'], keyring_keys: [first.text, second.text] }
     nodes = [await group.start(settings), await group.start(settings)]
-    ask = asking(nodes[0], '')
+    ask = adminClientOf(nodes[0], '')
     expect((await ask('POST /config/apply', configuration(group.upstream.url))).body.errors).to.deep.equal([])
-    await untilWhole(nodes)
+    await untilAllNodesCounted(nodes)
   })
   after(async () => {
     await group?.remove()
@@ -167,8 +170,8 @@ describe('activations under traffic', () => {
 
   it('leave heartbeats and lookups alone while more writes wait than a node has connections', async () => {
     const from = nodes.map(({ output }) => output.length)
-    let activation: Promise<Answer>
-    let writes: Promise<Answer>[]
+    let activation: Promise<TestResponse>
+    let writes: Promise<TestResponse>[]
     {
       await using _hold = await holdActivations()
       activation = activate(nodes[0], second.id)
@@ -181,7 +184,7 @@ describe('activations under traffic', () => {
       await untilWaiting('advisory', 4)
       for (let beats = 0; beats < 2; beats++) {
         const [{ now }] = await group.database.query('select now()')
-        await askUntil(
+        await retryUntil(
           () => group.database.query('select from nodes where last_seen > $1', [now]),
           ({ length }) => length === 2,
         )
@@ -202,7 +205,7 @@ describe('activations under traffic', () => {
   })
 
   it('run one after the other when two nodes begin at once', async () => {
-    let activations: Promise<Answer>[]
+    let activations: Promise<TestResponse>[]
     {
       await using _hold = await holdActivations()
       activations = [activate(nodes[0], 'none')]
@@ -212,7 +215,7 @@ describe('activations under traffic', () => {
     }
     for (const answer of await Promise.all(activations)) expectStatus(answer, 200)
     for (const { key } of await storedKeys()) expect(key).to.contain(first.id)
-    await untilWhole(nodes)
+    await untilAllNodesCounted(nodes)
     expect(await statuses('/keyed', { apikey: 'unused-2' })).to.deep.equal([200, 200])
   })
 
@@ -227,7 +230,7 @@ describe('activations under traffic', () => {
       await nodes[1].ended()
     }
     await nodes[1].launch()
-    await untilWhole(nodes)
+    await untilAllNodesCounted(nodes)
     expect([await storedKeys(), (await ask('GET /keyring')).body.active]).to.deep.equal([before, first.id])
     expectStatus(await ask('DELETE /key-auths/unused-2'), 204)
     expect(await statuses('/keyed', { apikey: 'unused-2' })).to.deep.equal([401, 401])

@@ -3,11 +3,11 @@ import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { systemRandom } from '../../../src/base/random.ts'
 import { generateKey } from '../../../src/cluster/transport/keys.ts'
-import { asking } from '../../support/admin/users.ts'
+import { adminClientOf } from '../../support/admin/users.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { untilWhole } from '../../support/node/recovery.ts'
+import { untilAllNodesCounted } from '../../support/node/recovery.ts'
 
 const [first, second] = [testKey('first'), testKey('second')]
 const keyring_keys = [first.text, second.text]
@@ -26,9 +26,9 @@ describe('an activation among unlike nodes', () => {
   it('covers the table of a later plugin, also from a node without it, beside cluster.encrypt', async () => {
     const settings = { keyring_keys, cluster: { ...patientCluster, encrypt: [generateKey(systemRandom)] } }
     const plain = await group.start(settings)
-    const ask = asking(await group.start({ ...settings, custom_plugins: [safes] }), '')
+    const ask = adminClientOf(await group.start({ ...settings, custom_plugins: [safes] }), '')
     const storedCode = async () => (await group.database.query('select code from safes'))[0].code
-    await untilWhole(group.nodes)
+    await untilAllNodesCounted(group.nodes)
     await ask('POST /consumers', { username: 'ann' })
     expect((await ask('POST /consumers/ann/safes', { code: 'open-sesame' })).status).to.equal(201)
     expect(await storedCode()).to.contain(first.id)

@@ -10,7 +10,7 @@ import { basic, oldHash } from '../../support/model/passwords.ts'
 import { sitesCertificate, sitesCertificateKey } from '../../support/network/certificate.ts'
 import { UdpSink } from '../../support/network/udp-sink.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
 import { credentialKinds } from '../../support/plugins/credentials.ts'
 import { ask, connectTls } from '../../support/proxy/raw-http.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
@@ -21,13 +21,13 @@ interface Case {
   readonly config?: JsonObject
   readonly request?: RequestInit
   /** What the plugin does, besides the status. */
-  readonly effect?: (answer: Answer) => unknown
+  readonly effect?: (answer: TestResponse) => unknown
 }
 
-const upstreamHeader = (name: string) => (answer: Answer) => answer.body?.headers?.[name]
-const header = (name: string) => (answer: Answer) => answer.headers.get(name)
+const upstreamHeader = (name: string) => (answer: TestResponse) => answer.body?.headers?.[name]
+const header = (name: string) => (answer: TestResponse) => answer.headers.get(name)
 
-const isOfApi = ({ headers }: Answer) => !headers.has('x-kong-request-id')
+const isOfApi = ({ headers }: TestResponse) => !headers.has('x-kong-request-id')
 
 describe('APIs that become services and routes', () => {
   let group: NodeGroup

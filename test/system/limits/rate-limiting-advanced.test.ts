@@ -8,7 +8,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { ServerProcess } from '../../support/programs/server-process.ts'
-import { askUntil, until } from '../../support/wait.ts'
+import { retryUntil, until } from '../../support/wait.ts'
 
 const name = 'rate-limiting-advanced'
 
@@ -108,7 +108,7 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
     it('lets a client pass that obeys Retry-After', async () => {
       const path = await limit({ limit: [1], window_size: [1] })
       const secondsToWait = async () => Number((await nodeFor(0).call(path)).headers.get('retry-after'))
-      const seconds = await askUntil(secondsToWait, Boolean)
+      const seconds = await retryUntil(secondsToWait, Boolean)
       // The wait is the behaviour under test, and the store has its own clock.
       await systemClock.sleep(seconds * 1000 + 5)
       expect((await nodeFor(1).call(path)).status).equal(200)

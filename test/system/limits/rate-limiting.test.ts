@@ -8,7 +8,7 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import { type Answer, NodeProcess } from '../../support/node/node-process.ts'
+import { NodeProcess, type TestResponse } from '../../support/node/node-process.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 /** Ends the thread that it runs on when a request says so. */
@@ -24,14 +24,14 @@ const fragile = `
     },
   })`
 
-const statuses = (answers: readonly Answer[]) => {
+const statuses = (answers: readonly TestResponse[]) => {
   const counts: Record<string, number> = {}
   for (const { status } of answers) counts[status] = (counts[status] ?? 0) + 1
   return counts
 }
 
 /** What each answer that passed says is left, from most to least. */
-const leftOf = (answers: readonly Answer[], period: string) =>
+const leftOf = (answers: readonly TestResponse[], period: string) =>
   answers
     .filter(({ status }) => status === 200)
     .map(({ headers }) => Number(headers.get(`x-ratelimit-remaining-${period}`)))
@@ -237,7 +237,7 @@ describe('rate-limiting on nodes whose link to Postgres is cut @slow', () => {
     for (const node of [one, two])
       expect(statuses(await send(30, node, '/strict'))).to.deep.equal({ 500: 30 })
 
-    wire.mend()
+    wire.reconnect()
     for (const node of [one, two]) await until(async () => (await call(node, '/probe')).status === 200)
     const stored = async () =>
       (await group.database.query('select used[6]::int as used from ratelimiting_metrics')).map(

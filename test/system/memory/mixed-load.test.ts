@@ -9,7 +9,7 @@ import { requireMemoryLimits } from '../../support/node/memory-limit.ts'
 import type { Launch } from '../../support/node/node-process.ts'
 import { isolateAws } from '../../support/plugins/aws-environment.ts'
 import { ScriptedIssuer } from '../../support/plugins/scripted-issuer.ts'
-import { askUntil, eventually, inTime } from '../../support/wait.ts'
+import { eventually, inTime, retryUntil } from '../../support/wait.ts'
 import { Bystander } from './bystander.ts'
 import { Clients } from './clients.ts'
 import { describeSize, isLimited, LimitedNode, programUnderTest, type Size, sizes } from './limited-node.ts'
@@ -94,7 +94,7 @@ describe('a node under more load than fits', () => {
       )
       await node.expectUnharmed()
       if (!needsGauges) return
-      const usedMb = await askUntil(
+      const usedMb = await retryUntil(
         () => setTimeout(settleMs).then(() => measuredMb(node)),
         (usedMb) => usedMb <= idleMb + (remainderMb[size.limitMb] as number),
       )
@@ -143,7 +143,7 @@ async function settledUse({ node, services, clients }: Stage): Promise<Record<st
     await setTimeout(settleMs)
     return { before, after: await budgetUse(node) }
   }
-  return (await askUntil(sampleTwice, ({ before, after }) => isDeepStrictEqual(before, after))).after
+  return (await retryUntil(sampleTwice, ({ before, after }) => isDeepStrictEqual(before, after))).after
 }
 
 /** Returns the parts of the budget that the node counts itself. */

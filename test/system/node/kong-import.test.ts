@@ -15,7 +15,7 @@ import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { countImports, fingerprintOfKong, kongDatabase } from '../../support/node/kong-database.ts'
 import { makeEnterprise } from '../../support/node/kong-enterprise.ts'
-import { fillKong, guards, kongLogin } from '../../support/node/kong-rows.ts'
+import { authPlugins, fillKong, kongLogin } from '../../support/node/kong-rows.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
@@ -39,7 +39,7 @@ describe("the import of Kong's tables by processes @slow", () => {
   }
 
   async function expectLogins(node: NodeProcess, consumer: number): Promise<void> {
-    for (const guard of guards) {
+    for (const guard of authPlugins) {
       const statusOf = async (number: number) =>
         (await node.call(`/${guard}`, { headers: kongLogin(guard, number) })).status
       expect([await statusOf(consumer), await statusOf(99)], guard).to.deep.equal([200, 401])

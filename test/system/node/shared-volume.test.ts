@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { kongProgram, troopProgram } from '../../support/node/bundle.ts'
-import { type Ended, Namespaces, requireNamespaces } from '../../support/programs/namespaces.ts'
+import { type CommandResult, Namespaces, requireNamespaces } from '../../support/programs/namespaces.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 
 const consumers = 'http://127.0.0.1:8001/consumers'
@@ -121,19 +121,19 @@ describe('two containers on one volume', () => {
   }
 })
 
-function troop(container: Namespaces, ...words: readonly string[]): Promise<Ended> {
+function troop(container: Namespaces, ...words: readonly string[]): Promise<CommandResult> {
   return container.exec(process.execPath, troopProgram, ...words)
 }
 
-function curl(container: Namespaces, ...words: readonly string[]): Promise<Ended> {
+function curl(container: Namespaces, ...words: readonly string[]): Promise<CommandResult> {
   return container.exec('curl', '--silent', '--show-error', '--fail', ...words)
 }
 
-function expectSuccess({ code, output }: Ended): void {
+function expectSuccess({ code, output }: CommandResult): void {
   expect(code, output).to.equal(0)
 }
 
-function expectRefusal({ code, output }: Ended, subject: RegExp, holder = 'first'): void {
+function expectRefusal({ code, output }: CommandResult, subject: RegExp, holder = 'first'): void {
   expect(output, output).to.match(subject).and.include(`another container, with the host name ${holder}`)
   expect(output).to.include('docker exec')
   expect(code).to.equal(1)

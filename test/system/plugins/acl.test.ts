@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { NodeGroup } from '../../support/node/node-group.ts'
-import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
 import { sharedGroup } from '../../support/node/shared-group.ts'
 
 describe('acl group changed on one node', () => {
@@ -26,7 +26,7 @@ describe('acl group changed on one node', () => {
   })
 
   /** A write through the first node, which all nodes have when it returns. */
-  async function written(method: string, path: string, body?: JsonObject): Promise<Answer> {
+  async function written(method: string, path: string, body?: JsonObject): Promise<TestResponse> {
     const answer = await one.ask(method, path, body)
     expect(answer.status, answer.text).to.be.within(200, 204)
     expect(answer.headers.get('x-troop-applied')).to.equal('3/3')

@@ -1,7 +1,7 @@
 // Searches all that a real node reports for the keys of providers.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { asking, filesOf } from '../../support/admin/users.ts'
+import { adminClientOf, filesOf } from '../../support/admin/users.ts'
 import { testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { failsWith, MockProvider } from '../../support/plugins/mock-provider.ts'
@@ -14,7 +14,7 @@ describe('the keys of providers', () => {
     const env = { MODEL_KEY: 'Bearer sk-secret/vault' }
     const node = releases.adopt(await NodeProcess.prepare(database, {}, { env }), (made) => made.remove())
     await node.launch()
-    const ask = asking(node, '')
+    const ask = adminClientOf(node, '')
     const auth = { header_name: 'Authorization', header_value: '{vault://env/model-key}' }
     const config = {
       route_type: 'llm/v1/chat',

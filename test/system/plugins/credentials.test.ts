@@ -10,7 +10,7 @@ import { ExpectedState } from '../../support/cluster/expected-state.ts'
 import { describeWithKeyring } from '../../support/datastore/keyring-variants.ts'
 import { basic, oldHash } from '../../support/model/passwords.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
 import { type CredentialKind, credentialKinds, type Shown } from '../../support/plugins/credentials.ts'
 import { eventually, until } from '../../support/wait.ts'
 
@@ -86,7 +86,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
   /** By each node in turn; all of them have it when it returns. */
   const writerFor =
     ({ isForRoutes }: Pick<CredentialKind, 'isForRoutes'>) =>
-    async (method: string, path: string, body?: JsonObject): Promise<Answer> => {
+    async (method: string, path: string, body?: JsonObject): Promise<TestResponse> => {
       const node = nodes[writes++ % nodes.length] as NodeProcess
       const answer = await (isForRoutes ? node.askGateway(method, path, body) : node.ask(method, path, body))
       expect(answer.status, `${method} ${path} ${answer.text}`).within(200, 204)

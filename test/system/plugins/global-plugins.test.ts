@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { NodeGroup } from '../../support/node/node-group.ts'
-import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
 import { sharedGroup } from '../../support/node/shared-group.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
 
@@ -28,7 +28,7 @@ describe('global plugins', () => {
     method: string,
     path: string,
     body?: JsonObject,
-  ): Promise<Answer> => {
+  ): Promise<TestResponse> => {
     const answered = await node.ask(method, path, body)
     expect(answered.status, JSON.stringify(answered.body)).within(200, 204)
     expect(answered.headers.get('x-troop-applied')).equal('3/3')

@@ -7,7 +7,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
-import type { Answer, Launch, NodeProcess } from '../../support/node/node-process.ts'
+import type { Launch, NodeProcess, TestResponse } from '../../support/node/node-process.ts'
 import { Planes } from '../../support/node/planes.ts'
 import { checkOutRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
 import { banList, keyList, timerLogger, writeLuaPlugin } from '../../support/plugins/lua-folder.ts'
@@ -157,7 +157,7 @@ describe('Lua guards on real nodes @slow', () => {
     })
     after(() => planes?.remove())
 
-    async function write(method: string, path: string, body?: JsonObject): Promise<Answer> {
+    async function write(method: string, path: string, body?: JsonObject): Promise<TestResponse> {
       const answer = await control.askGateway(method, path, body)
       expect(answer.status, answer.text).to.be.below(300)
       return answer

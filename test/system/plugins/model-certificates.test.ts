@@ -6,14 +6,14 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { Issuing } from '../../support/network/issuing.ts'
+import { OpensslIssuer } from '../../support/network/issuing.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 
 describe("a model's self-signed certificate behind a placeholder service @slow", () => {
   it("is trusted through the node's authorities, or through those of the service", async () => {
     await using resources = new AsyncDisposableStack()
-    const issuing = resources.adopt(new Issuing(), (made) => made.stop())
+    const issuing = resources.adopt(new OpensslIssuer(), (made) => made.stop())
     const extensions = ['basicConstraints=critical,CA:TRUE', 'subjectAltName=IP:127.0.0.1']
     const { cert, key } = issuing.issue('/CN=model', { extensions })
     const server = createServer({ cert, key }, (_request, response) => response.end('{}'))

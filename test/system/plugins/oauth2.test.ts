@@ -5,8 +5,8 @@ import * as oauth from 'oauth4webapi'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
-import { untilDatastoreAnswers } from '../../support/node/recovery.ts'
+import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
+import { untilDatastoreResponds } from '../../support/node/recovery.ts'
 import { sharedGroup } from '../../support/node/shared-group.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
 import { eventually } from '../../support/wait.ts'
@@ -48,7 +48,7 @@ describe('oauth2 on three nodes', () => {
   afterEach(() => write('DELETE', '/consumers/bob'))
 
   /** By one node; all of them have it when it returns. */
-  async function write(method: string, path: string, body?: JsonObject, node = one): Promise<Answer> {
+  async function write(method: string, path: string, body?: JsonObject, node = one): Promise<TestResponse> {
     const answer = await node.ask(method, path, body)
     expect(answer.status, `${method} ${path} ${answer.text}`).within(200, 204)
     expect(answer.headers.get('x-troop-applied')).equal('3/3')
@@ -276,7 +276,7 @@ describe('oauth2 on three nodes', () => {
       Promise.all(
         Array.from({ length: 12 }, (_, i) => post(nodes[i % 3] as NodeProcess, 'token', parameters)),
       )
-    const winnerOf = (answers: readonly Answer[], fault: string) => {
+    const winnerOf = (answers: readonly TestResponse[], fault: string) => {
       const winners = answers.filter(({ status }) => status === 200)
       const others = answers.filter(({ status }) => status !== 200)
       expect(winners).length(1)
@@ -395,7 +395,7 @@ describe('without its datastore', () => {
     const refused = await token()
     expect([refused.status, refused.headers.get('retry-after')]).deep.equal([503, '1'])
     await server.start()
-    await untilDatastoreAnswers(node)
+    await untilDatastoreResponds(node)
     expect((await token()).status).equal(200)
     expect(await statuses()).deep.equal([200])
   })

@@ -10,7 +10,7 @@ import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { runProgram } from '../../support/programs/run-program.ts'
 import { root } from '../../support/sources.ts'
-import { askUntil, until } from '../../support/wait.ts'
+import { retryUntil, until } from '../../support/wait.ts'
 
 const key = { 'x-key': 'open' }
 
@@ -34,7 +34,7 @@ describe('the plugin server of a node', () => {
 
   /** Waits until a server admits a request. */
   async function servingPid(): Promise<number> {
-    const { body } = await askUntil(
+    const { body } = await retryUntil(
       () => node.call('/', { headers: key }),
       ({ status }) => status === 200,
     )

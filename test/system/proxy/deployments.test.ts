@@ -5,7 +5,7 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import type { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { sharedGroup } from '../../support/node/shared-group.ts'
-import { answeredTo, ask, begin } from '../../support/proxy/raw-http.ts'
+import { ask, begin, readFullResponse } from '../../support/proxy/raw-http.ts'
 import { nextEvent } from '../../support/wait.ts'
 
 describe('a deployment', () => {
@@ -92,7 +92,10 @@ describe('a deployment', () => {
     await deploy(1, 'v2.localhost', 'v2')
     for (const upload of uploads) {
       upload.body.end('order')
-      expect((await answeredTo(upload)).body).to.be.oneOf([`${servers[0]?.port}`, `${servers[2]?.port}`])
+      expect((await readFullResponse(upload)).body).to.be.oneOf([
+        `${servers[0]?.port}`,
+        `${servers[2]?.port}`,
+      ])
     }
   })
 })

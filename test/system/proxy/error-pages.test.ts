@@ -6,9 +6,9 @@ import { expect } from 'chai'
 import { freePort } from '../../support/network/free-port.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { answerOf, connectHttp2 } from '../../support/proxy/http2-client.ts'
+import { connectHttp2, readHttp2Response } from '../../support/proxy/http2-client.ts'
 import { ask, exchange, type RawResponse } from '../../support/proxy/raw-http.ts'
-import { askUntil } from '../../support/wait.ts'
+import { retryUntil } from '../../support/wait.ts'
 
 const markup = `<b a="1" c='2'>\\ & %s $& ü`
 
@@ -79,8 +79,8 @@ describe('a node with error templates @slow', () => {
 
   async function overHttp2(path: string, headers: Fields = {}, method = 'GET'): Promise<Response> {
     const session = await connectHttp2(port, null)
-    return answerOf(session.request({ ':path': path, ':method': method, ...headers }).end()).finally(() =>
-      session.destroy(),
+    return readHttp2Response(session.request({ ':path': path, ':method': method, ...headers }).end()).finally(
+      () => session.destroy(),
     )
   }
 
@@ -126,7 +126,7 @@ describe('a node with error templates @slow', () => {
   })
 
   it('gives a body to the refusal of response-ratelimiting', async () => {
-    const response = await askUntil(
+    const response = await retryUntil(
       () => overHttp1('/quota'),
       ({ status }) => status !== 200,
     )

@@ -9,7 +9,7 @@ import type { RejectionReason } from '../../../src/proxy/http/errors.ts'
 import { errorCodes, settingIds, windowBytesMax } from '../../../src/proxy/http2/frames.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import {
   endHeaders,
   endStream,
@@ -202,7 +202,7 @@ describe('limits of HTTP/2 on a node @slow', () => {
     let isOver = false
     const watching = until(async () => {
       const isLast = isOver
-      expect(await askHttp2(other)).include({ status: 200, body: 'served' })
+      expect(await requestHttp2(other)).include({ status: 200, body: 'served' })
       expect((await usageOf(node.pid)).residentBytes - before.residentBytes, 'growth').below(growthBytesMax)
       return isLast
     })

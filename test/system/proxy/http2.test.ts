@@ -9,7 +9,7 @@ import type { Upstream } from '../../../src/testing/upstream.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { GrpcClient, GrpcServer } from '../../support/proxy/grpc-server.ts'
-import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { connectTls, exchange } from '../../support/proxy/raw-http.ts'
 
 describe('HTTP/2 on a node', () => {
@@ -42,7 +42,7 @@ describe('HTTP/2 on a node', () => {
     upstream.answer = (_request, response) => {
       if (responses.push(response) === count) arrived.resolve()
     }
-    const answers = Array.from({ length: count }, () => askHttp2(session, { ':path': '/x' }))
+    const answers = Array.from({ length: count }, () => requestHttp2(session, { ':path': '/x' }))
     return { responses, answers, arrived: arrived.promise }
   }
 
@@ -53,7 +53,7 @@ describe('HTTP/2 on a node', () => {
     const sessions = [await connectHttp2(node.tlsPort, ca), await connectHttp2(portOf(node), null)]
     for (const session of sessions) {
       expect(session.remoteSettings.maxConcurrentStreams).equal(7)
-      expect(await askHttp2(session, { ':path': '/x' })).include({ status: 200 })
+      expect(await requestHttp2(session, { ':path': '/x' })).include({ status: 200 })
       session.destroy()
     }
     expect(await counted()).equal(before + 2)

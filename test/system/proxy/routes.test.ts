@@ -8,9 +8,9 @@ import type { Row } from '../../../src/base/json.ts'
 import { packageVersion } from '../../../src/base/os/version.ts'
 import { sitesCertificate, sitesCertificateKey } from '../../support/network/certificate.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
 import { GrpcClient, GrpcServer } from '../../support/proxy/grpc-server.ts'
-import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { connectTls } from '../../support/proxy/raw-http.ts'
 import { nextEvent } from '../../support/wait.ts'
 
@@ -41,7 +41,7 @@ describe('routes of a node', () => {
   }
 
   /** Waits until the node has applied all that was written. */
-  async function get(path: string, headers: Record<string, string> = {}): Promise<Answer> {
+  async function get(path: string, headers: Record<string, string> = {}): Promise<TestResponse> {
     const [head] = await group.database.query('select max(position) as position from events')
     return await node.call(path, { headers: { 'x-troop-min-position': String(head.position), ...headers } })
   }
@@ -70,7 +70,7 @@ describe('routes of a node', () => {
 
   it('serves HTTP/2', async () => {
     const session = await connectHttp2(node.tlsPort, ca)
-    const { status, body } = await askHttp2(session, { ':path': '/x/2' })
+    const { status, body } = await requestHttp2(session, { ':path': '/x/2' })
     session.destroy()
     expect(status).equal(200)
     expect(JSON.parse(body).headers).include({

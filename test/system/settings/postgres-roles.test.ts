@@ -8,7 +8,7 @@ import { CommandLine } from '../../support/cli/command-line.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type NodeProcess, patientPostgres } from '../../support/node/node-process.ts'
-import { untilDatastoreAnswers, untilWhole } from '../../support/node/recovery.ts'
+import { untilAllNodesCounted, untilDatastoreResponds } from '../../support/node/recovery.ts'
 import { root } from '../../support/sources.ts'
 import { eventually, until } from '../../support/wait.ts'
 
@@ -117,7 +117,7 @@ describe('the Postgres role of a node', () => {
     expect((await troop(watching, 'status')).stdout).to.include(`user=${app2}`)
 
     // The local copy is for the new user too.
-    await untilWhole([reloading, watching])
+    await untilAllNodesCounted([reloading, watching])
     reloading.signal('SIGKILL')
     await reloading.ended()
     await wire.stop()
@@ -136,7 +136,7 @@ describe('the Postgres role of a node', () => {
     await drop(app)
     await addRotating(app2)
     await until(async () => (await sessionsOf(app2)).includes('troop listener'))
-    await untilDatastoreAnswers(node)
+    await untilDatastoreResponds(node)
     expect((await write(node)).status).to.equal(201)
   })
 

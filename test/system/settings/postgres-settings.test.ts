@@ -9,7 +9,7 @@ import { generateKey } from '../../../src/cluster/transport/keys.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { untilDatastoreAnswers } from '../../support/node/recovery.ts'
+import { untilDatastoreResponds } from '../../support/node/recovery.ts'
 import { until } from '../../support/wait.ts'
 
 describe('nodes in schemas of their own, with secrets that rotate', () => {
@@ -85,12 +85,12 @@ describe('nodes in schemas of their own, with secrets that rotate', () => {
     expect((await write(green)).text).to.include('refuses the login')
     await green.configure(greenSettings('two'))
     green.signal('SIGHUP')
-    await untilDatastoreAnswers(green)
+    await untilDatastoreResponds(green)
     expect((await write(green)).status).to.equal(201)
 
     const key = generateKey(systemRandom)
     await mount({ password: 'two', token: 'second', keys: key })
-    await untilDatastoreAnswers(blue, { authorization: 'Bearer second' })
+    await untilDatastoreResponds(blue, { authorization: 'Bearer second' })
     expect((await write(blue, 'second')).status).to.equal(201)
     expect((await write(blue, 'first')).status).to.equal(401)
     expect(blue.output + green.output).not.to.match(/:two@|second/)

@@ -1,14 +1,14 @@
 // The released version 0.4.0 and data planes: 0.4.0 would take them for members of the mesh.
 import { expect } from 'chai'
-import { FarPlanes, nameOf, untilCurrent, writeToAll } from '../../support/node/far-planes.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { nameOf, RemotePlanes, untilCurrent, writeToAll } from '../../support/node/remote-planes.ts'
 
 describe('data planes beside version 0.4.0', () => {
   it('wait until that version has left, and keep it from starting until they have left', async function () {
     await using resources = new AsyncDisposableStack()
     const release = resources.adopt(await checkOutRelease(this, releases['0.4.0']), (made) => made.remove())
-    const far = resources.adopt(await FarPlanes.make(this, 1), (made) => made.remove())
+    const far = resources.adopt(await RemotePlanes.make(this, 1), (made) => made.remove())
     const { group } = far.planes
     await group.database.query('drop schema public cascade; create schema public')
     const settings = { cluster: patientCluster }

@@ -2,16 +2,16 @@
 // each other.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
+import type { Launch, NodeProcess } from '../../support/node/node-process.ts'
+import { Planes } from '../../support/node/planes.ts'
+import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import {
   applyToAll,
   nameOf,
   untilCurrent,
   untilResumable,
   writeToAll,
-} from '../../support/node/far-planes.ts'
-import type { Launch, NodeProcess } from '../../support/node/node-process.ts'
-import { Planes } from '../../support/node/planes.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+} from '../../support/node/remote-planes.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { version } from '../../support/sources.ts'
 import { eventually } from '../../support/wait.ts'

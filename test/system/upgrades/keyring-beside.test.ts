@@ -1,6 +1,6 @@
 // The released version 0.4.0 and this one: 0.4.0 cannot open sealed values.
 import { expect } from 'chai'
-import { asking } from '../../support/admin/users.ts'
+import { adminClientOf } from '../../support/admin/users.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
@@ -20,7 +20,7 @@ describe('a keyring beside version 0.4.0', () => {
     group.nodes.push(older)
     await older.launch()
     const key = testKey('first')
-    const ask = asking(await group.start({ keyring_keys: [key.text] }), '')
+    const ask = adminClientOf(await group.start({ keyring_keys: [key.text] }), '')
 
     await ask('POST /consumers', { username: 'mira' })
     await ask('POST /consumers/mira/key-auth', { key: 'clear' })

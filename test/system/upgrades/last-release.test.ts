@@ -1,7 +1,7 @@
 // A rolling upgrade from the last release, on the data that it has written and under traffic.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { asking, filesOf } from '../../support/admin/users.ts'
+import { adminClientOf, filesOf } from '../../support/admin/users.ts'
 import { addMarkedRows, markedFileWith } from '../../support/model/marked-secrets.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -109,7 +109,7 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
       ['POST /consumers/ada/key-auth', { key: 'brief' }, 200],
       ['DELETE /consumers/ada/key-auth/brief', undefined, 401],
     ] as const) {
-      const { headers, text } = await asking(writer, '')(request, body)
+      const { headers, text } = await adminClientOf(writer, '')(request, body)
       expect(headers.get('x-troop-applied'), `${request}: ${text}`).to.equal('2/2')
       for (const node of nodes) expect((await node.call('/keyed?apikey=brief')).status).to.equal(status)
     }
@@ -128,7 +128,7 @@ async function fill(node: NodeProcess, url: string): Promise<void> {
   }
   const { status, text } = await node.askGateway('POST', '/config/apply', filesOf(file))
   expect(status, text).to.equal(200)
-  await addMarkedRows(asking(node, ''), asking(node, '', 'ask'))
+  await addMarkedRows(adminClientOf(node, ''), adminClientOf(node, '', 'ask'))
 }
 
 async function readConfiguration(node: NodeProcess): Promise<string[]> {

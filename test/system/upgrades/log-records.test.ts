@@ -8,7 +8,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { beginHttp2 } from '../../support/proxy/http2-client.ts'
-import { answeredTo, ask, pairsOf } from '../../support/proxy/raw-http.ts'
+import { ask, pairsOf, readFullResponse } from '../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const path = '/dev/stdout'
@@ -142,7 +142,7 @@ async function sendRound(node: NodeProcess, round: number): Promise<void> {
     ]
     const asked = { method, headers, ...(method === 'POST' && { body: 'body' }) }
     const target = `/${route}${rest}`
-    if (protocol === 'http2') await answeredTo(beginHttp2(session, target, asked))
+    if (protocol === 'http2') await readFullResponse(beginHttp2(session, target, asked))
     else if (protocol === 'https') await ask(node.tlsPort, target, { ...asked, tls })
     else await ask(Number(new URL(node.proxy).port), target, asked)
   }

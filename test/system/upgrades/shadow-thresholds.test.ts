@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { shadowReport } from '../../../src/reports/shadow-report.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { untilWhole } from '../../support/node/recovery.ts'
+import { untilAllNodesCounted } from '../../support/node/recovery.ts'
 import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
 
 describe('a shadow run beside 0.7.0', () => {
@@ -17,7 +17,7 @@ describe('a shadow run beside 0.7.0', () => {
     group = await NodeGroup.make()
     old = await group.start({}, { checkout: release.dir })
     node = await group.start()
-    await untilWhole([old, node])
+    await untilAllNodesCounted([old, node])
   })
   after(() => group?.remove().then(() => release?.remove()))
 

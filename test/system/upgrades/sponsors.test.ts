@@ -3,10 +3,10 @@ import { expect } from 'chai'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
-import { applyToAll, untilCurrent, untilResumable } from '../../support/node/far-planes.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { linkAddress, Planes } from '../../support/node/planes.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { applyToAll, untilCurrent, untilResumable } from '../../support/node/remote-planes.ts'
 import { expectWaiting } from '../../support/node/sponsoring.ts'
 
 describe('a new data plane beside nodes of 0.7.0, while Postgres is down', () => {
@@ -64,7 +64,7 @@ describe('a new data plane beside nodes of 0.7.0, while Postgres is down', () =>
     const node = await planes.prepareDataPlane([old, `127.0.0.1:${link.port}`], { cluster })
     const launched = node.launch()
     await node.logged(/is missing the migration/)
-    link.mend()
+    link.reconnect()
     await launched
   })
 })

@@ -1,6 +1,6 @@
 // The released version 0.4.0 and this one: 0.4.0 knows no users.
 import { expect } from 'chai'
-import { addUser, asking, emergencyToken, withUsers } from '../../support/admin/users.ts'
+import { addUser, adminClientOf, emergencyToken, withUsers } from '../../support/admin/users.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
@@ -39,7 +39,7 @@ describe('users beside version 0.4.0', () => {
   })
 
   it('are refused while it is registered, and keep it from starting until the last one is gone', async () => {
-    const root = asking(current, emergencyToken)
+    const root = adminClientOf(current, emergencyToken)
     expect((await root('POST /rbac/users', { name: 'anna' })).text).to.include('cannot serve a user')
     older.signal('SIGTERM')
     await older.ended()

@@ -13,7 +13,7 @@ import {
   whyUndecryptable,
 } from '../../../src/base/sealed-row.ts'
 import { testKey } from '../../support/node/keyring.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 
 const [own, other] = [testKey('own'), testKey('other')]
 const key = new SealingKey(own.text)

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { Keyring, SealingKey } from '../../../src/base/keyring.ts'
 import { checkedDecrypted, requireDecrypted } from '../../../src/catalog/decrypted-rows.ts'
 import { testKey } from '../../support/node/keyring.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 
 describe('the rows for caches and plugins', () => {
   const keyring = new Keyring([testKey('own').text])

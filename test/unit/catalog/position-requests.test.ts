@@ -11,7 +11,7 @@ import { Follower } from '../../../src/event-log/follower.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { RecordingProjection } from '../../support/catalog/projection.ts'
 import { MemoryLog } from '../../support/event-log/log.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 import { api, entities, settle } from './world.ts'
 
 const patient = new AbortController().signal

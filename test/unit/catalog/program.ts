@@ -12,7 +12,7 @@ import { AgentLink, type CatalogMessage, type LinkEnd, openLink } from '../../..
 import type { Lookup, Table } from '../../../src/model/tables/define.ts'
 import type { ConsistencyReport } from '../../../src/reports/node-reports.ts'
 import { RecordingProjection } from '../../support/catalog/projection.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 import { logOf, SteppedCopy } from './stepped-copy.ts'
 import {
   api,

@@ -19,7 +19,7 @@ import { api } from '../../../src/kong08/entities/api.ts'
 import { plugin } from '../../../src/kong08/entities/plugin.ts'
 import { consumer } from '../../../src/model/tables/consumer.ts'
 import { commonFields, defineEntity, type Lookup, type Table } from '../../../src/model/tables/define.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 
 export const credential = defineEntity({
   name: 'keyauth_credentials',

@@ -9,8 +9,8 @@ import { rowChecks } from '../../../src/features/problems/row-checks.ts'
 import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
 import type { Config } from '../../../src/settings/config.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
+import { anyVariable } from '../../support/permissive-options.ts'
 import { collect } from '../../support/proxy/gateway.ts'
-import { anyVariable } from '../../support/unguarded.ts'
 
 const hourMs = 60 * 60 * 1000
 const dayMs = 24 * hourMs

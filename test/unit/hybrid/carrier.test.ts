@@ -48,7 +48,7 @@ import { consumer } from '../../../src/model/tables/consumer.ts'
 import { seededRandom } from '../../simulation/chance.ts'
 import { ticket } from '../../simulation/hybrid.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { noKeys } from '../../support/unguarded.ts'
+import { noKeys } from '../../support/permissive-options.ts'
 
 const name = 'edge_data-plane_1'
 const stamp = { position: 7, digest: 'a'.repeat(64) }

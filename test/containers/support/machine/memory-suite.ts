@@ -1,6 +1,6 @@
 // How a node must account for memory under cgroup v2, whichever program has created its control group.
 import { expect } from 'chai'
-import { askUntil } from '../../../support/wait.ts'
+import { retryUntil } from '../../../support/wait.ts'
 import { type GuestNode, pause } from './guest-node.ts'
 
 export interface LimitedNode {
@@ -43,7 +43,8 @@ export function memorySuite({ node, limitCommand }: LimitedNode): void {
       isLate: (await node().guest.uptimeMs()) > deadline,
       result: await ask(),
     })
-    return (await askUntil(askInTime, ({ isLate, result }) => isLate || isAccepted(result), { pause })).result
+    return (await retryUntil(askInTime, ({ isLate, result }) => isLate || isAccepted(result), { pause }))
+      .result
   }
 
   async function expectAgreement(): Promise<void> {

@@ -37,11 +37,11 @@ import {
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import {
   type Caller,
-  type GuardSample,
-  GuardSamples,
   people,
+  type SecurityPluginSample,
+  SecurityPluginSamples,
   sessionConfig,
-} from '../../../support/plugins/guard-samples.ts'
+} from '../../../support/plugins/security-plugin-samples.ts'
 import { requireProgram } from '../../../support/programs/program.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { route } from '../../../support/proxy/models.ts'
@@ -68,7 +68,7 @@ interface Search {
   /** See `undosOf`. */
   readonly varied: readonly string[]
   readonly requests: readonly Request[]
-  /** See `GuardSample`. */
+  /** See `SecurityPluginSample`. */
   readonly counts: boolean
   readonly seed: number
   readonly numRuns: number
@@ -140,14 +140,14 @@ describe('the openings of an undo', () => {
   describe('leave out nothing that admits a refused request, with', () => {
     const upstream = new Upstream()
     const agents = [new http.Agent({ keepAlive: true }), new https.Agent({ keepAlive: true })] as const
-    let surroundings: GuardSamples
-    let samples: Readonly<Record<string, GuardSample>>
+    let surroundings: SecurityPluginSamples
+    let samples: Readonly<Record<string, SecurityPluginSample>>
     let gateway: TestGateway
     let served: StoredRows = new Map()
 
     before(async function () {
       requireProgram(this, 'openssl')
-      surroundings = await new GuardSamples().start()
+      surroundings = await new SecurityPluginSamples().start()
       await upstream.start()
       upstream.answer = (_, response) => response.writeHead(200, { 'X-Kong-Limit': 'units=1' }).end()
       // The time stands still, so that no limit begins a new period.
@@ -254,7 +254,7 @@ describe('the openings of an undo', () => {
     for (const [at, name] of guardNames.entries())
       it(name === 'key-auth' ? name : `${name} @slow`, async () => {
         const sample = samples[name]
-        if (!sample) expect.fail(`guard-samples.ts lacks ${name}`)
+        if (!sample) expect.fail(`security-plugin-samples.ts lacks ${name}`)
         const { callers, reads = [], counts = false, effort = 1 } = sample
         const others = await pluginsOf('key-auth', 'acl', 'acl', 'ip-restriction', 'request-termination')
         others.push(await pluginOf('request-transformer', { remove: { headers: ['x-stop'] } }))

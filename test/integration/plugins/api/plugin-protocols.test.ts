@@ -26,7 +26,7 @@ import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { GrpcServer } from '../../../support/proxy/grpc-server.ts'
 import { beginHttp2, openHttp2 } from '../../../support/proxy/http2-client.ts'
 import { route } from '../../../support/proxy/models.ts'
-import { answeredTo, ask, type RawRequest, type RawResponse } from '../../../support/proxy/raw-http.ts'
+import { ask, type RawRequest, type RawResponse, readFullResponse } from '../../../support/proxy/raw-http.ts'
 import { root } from '../../../support/sources.ts'
 import { until } from '../../../support/wait.ts'
 
@@ -373,7 +373,7 @@ const protocols: Readonly<Record<string, Send>> = {
   'HTTP/1.1': ({ gateway }, ...request) => ask(gateway.port, ...request),
   'HTTP/1.1 with TLS': ({ gateway }, target, request) =>
     ask(gateway.tlsPort, target, { ...request, tls: {} }),
-  'HTTP/2 with TLS': ({ session }, ...request) => answeredTo(beginHttp2(session, ...request)),
+  'HTTP/2 with TLS': ({ session }, ...request) => readFullResponse(beginHttp2(session, ...request)),
 }
 
 for (const [title, send] of Object.entries(protocols))

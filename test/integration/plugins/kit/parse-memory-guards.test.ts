@@ -5,7 +5,7 @@ import type { JsonObject } from '../../../../src/base/json.ts'
 import { type FixedMemory, fixedMemory } from '../../../support/base/fixed-memory.ts'
 import { type Body, jsonBodies } from '../../../support/base/large-bodies.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { MockProvider, says } from '../../../support/plugins/mock-provider.ts'
+import { completionWith, MockProvider } from '../../../support/plugins/mock-provider.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
 import { CatalogWriter } from '../../../support/plugins/writer.ts'
@@ -155,7 +155,7 @@ describe('a body that does not fit into the memory of a guard', () => {
 
     it('does not make ai-response-transformer ignore its instructions', async () => {
       await startTransformer('ai-response-transformer', { parse_llm_response_json_instructions: true })
-      model.reply = says(JSON.stringify({ ...wide, status: 403, body: 'withheld' }))
+      model.reply = completionWith(JSON.stringify({ ...wide, status: 403, body: 'withheld' }))
       expect((await expectStatuses([502, 503, 403], postOriginal)).body).to.equal('withheld')
     })
 

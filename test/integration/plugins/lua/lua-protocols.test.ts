@@ -7,7 +7,7 @@ import { WebSocket, WebSocketServer } from 'ws'
 import type { Row } from '../../../../src/base/json.ts'
 import { LuaGateway } from '../../../support/plugins/lua-gateway.ts'
 import { GrpcClient, GrpcServer } from '../../../support/proxy/grpc-server.ts'
-import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../../support/proxy/http2-client.ts'
 import { nextEvent } from '../../../support/wait.ts'
 
 describe('Lua over other protocols than HTTP/1.1', () => {
@@ -52,18 +52,18 @@ describe('Lua over other protocols than HTTP/1.1', () => {
   describe('HTTP/2', () => {
     it('takes the route that rewrite chooses by the body, and keeps the body', async () => {
       await rewrite('kong.service.request.set_header("X-To", kong.request.get_raw_body())')
-      const { body } = await askHttp2(session, { ':method': 'POST', ':path': '/a' }, 'inner')
+      const { body } = await requestHttp2(session, { ':method': 'POST', ':path': '/a' }, 'inner')
       expect(JSON.parse(body)).to.include({ url: '/inner/a', body: 'inner' })
     })
 
     it('misses the route whose header rewrite clears', async () => {
       await rewrite('kong.service.request.clear_header("X-To")')
-      expect(JSON.parse((await askHttp2(session, { 'x-to': 'inner' })).body).url).to.equal('/')
+      expect(JSON.parse((await requestHttp2(session, { 'x-to': 'inner' })).body).url).to.equal('/')
     })
 
     it('takes the route of the Host that rewrite sets', async () => {
       await rewrite('assert(kong.request.get_header("Host") == "alias"); ngx.req.set_header("Host", "test")')
-      expect((await askHttp2(session, { ':authority': 'alias' })).status).to.equal(200)
+      expect((await requestHttp2(session, { ':authority': 'alias' })).status).to.equal(200)
     })
   })
 
@@ -118,7 +118,7 @@ describe('Lua over other protocols than HTTP/1.1', () => {
       await rewrite(
         'kong.response.exit(200, "\\0\\0\\0\\0\\1\\255", { ["Content-Type"] = "application/grpc" })',
       )
-      const { headers } = await askHttp2(
+      const { headers } = await requestHttp2(
         session,
         { ':method': 'POST', 'content-type': 'application/grpc' },
         '',

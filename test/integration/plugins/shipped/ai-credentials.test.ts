@@ -13,17 +13,17 @@ import { definePlugin, Refusal } from '../../../../src/plugins/api/plugin.ts'
 import { traitsKey } from '../../../../src/plugins/api/shipped.ts'
 import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
 import { basic, cheapHash } from '../../../support/model/passwords.ts'
-import {
-  authorityId,
-  type Caller,
-  type GuardSample,
-  GuardSamples,
-  sessionConfig,
-} from '../../../support/plugins/guard-samples.ts'
 import { writeLuaPlugin } from '../../../support/plugins/lua-folder.ts'
 import { luaOptions } from '../../../support/plugins/lua-gateway.ts'
 import { failsWith, type ProviderRequest } from '../../../support/plugins/mock-provider.ts'
 import { type ModelRoute, startModelRoute } from '../../../support/plugins/model-route.ts'
+import {
+  authorityId,
+  type Caller,
+  type SecurityPluginSample,
+  SecurityPluginSamples,
+  sessionConfig,
+} from '../../../support/plugins/security-plugin-samples.ts'
 import { requireProgram } from '../../../support/programs/program.ts'
 import { nextEvent } from '../../../support/wait.ts'
 
@@ -75,8 +75,8 @@ const setsToken = setsHeader('"Bearer sk-short-lived"')
 describe('the credentials of a request to ai-proxy @slow', () => {
   let at: ModelRoute
   let dir: string
-  let surroundings: GuardSamples
-  let samples: Readonly<Record<string, GuardSample>>
+  let surroundings: SecurityPluginSamples
+  let samples: Readonly<Record<string, SecurityPluginSample>>
   let rows: Row[] = []
 
   before(async function () {
@@ -87,7 +87,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     const inLua = (await loadPlugins([folder, logger], undefined)).filter(({ name }) =>
       name.startsWith('lua-'),
     )
-    surroundings = await new GuardSamples().start()
+    surroundings = await new SecurityPluginSamples().start()
     at = await startModelRoute('ai-proxy', {
       plugins: [typescriptGuard, typescriptToken, typescriptSession, ...inLua],
       lua: luaOptions(),
@@ -195,7 +195,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
       const {
         configs,
         callers: [caller = {}],
-      } = samples[name] as GuardSample
+      } = samples[name] as SecurityPluginSample
       for (const config of configs) {
         await use({ [name]: config })
         await expectNoExtras(repeating(caller))
@@ -224,7 +224,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     const {
       configs: [config],
       callers: [caller = {}],
-    } = samples.oidc as GuardSample
+    } = samples.oidc as SecurityPluginSample
     await use({ oidc: { ...config, access_token_header_name: 'X-Api-Key' }, 'typescript-token': {} })
     expect(await extrasFor(null, caller)).deep.equal({ authorization: 'Bearer sk-short-lived' })
     await use({ oidc: { ...config, access_token_header_name: 'X-Api-Key' } })
@@ -328,7 +328,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     const {
       configs: [config = {}],
       callers: [caller = {}],
-    } = samples['forward-auth'] as GuardSample
+    } = samples['forward-auth'] as SecurityPluginSample
     await use({ 'forward-auth': config })
     await expectNoExtras(caller, '/?key=gateway-key')
   })
@@ -350,7 +350,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     const {
       configs: [config],
       callers: [caller = {}],
-    } = samples.oidc as GuardSample
+    } = samples.oidc as SecurityPluginSample
     await useRewrite('return', {
       oidc: { ...config, access_token_header_name: 'X-Api-Key' },
       'pre-function': { log: ['return'] },

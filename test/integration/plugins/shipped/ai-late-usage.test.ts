@@ -9,7 +9,7 @@ import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { ScriptedMemory } from '../../../support/base/scripted-memory.ts'
 import { type BudgetRoute, startBudgetRoute } from '../../../support/plugins/budget-route.ts'
-import { mockUsage, says } from '../../../support/plugins/mock-provider.ts'
+import { completionWith, mockUsage } from '../../../support/plugins/mock-provider.ts'
 import { chat, eventOf } from '../../../support/plugins/scripted-model.ts'
 import { eventually, until } from '../../../support/wait.ts'
 
@@ -93,7 +93,7 @@ describe('the usage of an abandoned request', () => {
     const large = { ...chat, max_tokens: 60_000 }
     const { client, provider } = await at.open(large)
     await once(client, 'response')
-    at.first.reply = says('Yes')
+    at.first.reply = completionWith('Yes')
     expect((await at.post(large)).status).equal(200)
     provider.end(answer)
     await at.expectUsed(8025 + mockUsage.total_tokens)
@@ -102,7 +102,7 @@ describe('the usage of an abandoned request', () => {
   it('keeps its reservation after the client has left', async () => {
     await start()
     await leave({ ...chat, max_tokens: 60_000 })
-    at.first.reply = says('Yes')
+    at.first.reply = completionWith('Yes')
     expect(Number((await at.post(chat)).headers['x-ai-budget-remaining-year'])).within(38_000, 39_000)
   })
 
@@ -110,7 +110,7 @@ describe('the usage of an abandoned request', () => {
     await start(impatient)
     const large = { ...chat, max_tokens: 60_000 }
     await leave(large)
-    at.first.reply = says('Yes')
+    at.first.reply = completionWith('Yes')
     await eventually(async () => expect((await at.post(large)).status).equal(200))
   })
 
@@ -166,7 +166,7 @@ describe('the usage of an abandoned request', () => {
     await start()
     const provider = await leave(chat)
     provider.writeHead(500).end('{}')
-    at.first.reply = says('Yes')
+    at.first.reply = completionWith('Yes')
     // This fits only once the reservation has ended.
     await eventually(async () => expect((await at.post({ ...chat, max_tokens: 99_900 })).status).equal(200))
     await at.expectUsed(mockUsage.total_tokens)

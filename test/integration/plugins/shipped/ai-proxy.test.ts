@@ -3,7 +3,7 @@ import { request as httpRequest, type ServerResponse } from 'node:http'
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import type { Json, JsonObject } from '../../../../src/base/json.ts'
-import { failsWith, mockUsage, says } from '../../../support/plugins/mock-provider.ts'
+import { completionWith, failsWith, mockUsage } from '../../../support/plugins/mock-provider.ts'
 import { type ModelRoute, startModelRoute } from '../../../support/plugins/model-route.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
 import { until } from '../../../support/wait.ts'
@@ -55,7 +55,7 @@ describe('ai-proxy @slow', () => {
     await at.plugin.setup.add('prometheus', { ai_metrics: true })
     at.first.reply = (...args) => {
       at.clock.advance(24)
-      says('Bonjour')(...args)
+      completionWith('Bonjour')(...args)
     }
     const { status, headers, body } = await at.post({ ...chat, temperature: 1, top_k: 3 })
     expect([status, headers['x-kong-llm-model']]).deep.equal([200, 'openai/one'])
@@ -188,7 +188,7 @@ describe('ai-proxy @slow', () => {
     const { model } = at.first.fieldsFor('one', { upstream_url: `${at.first.url}/?env=production` })
     await configure({ model, auth: { header_name: 'Authorization', header_value: 'Bearer anything' } })
     const content = 'Is there anything else in production? {"error": "anything"}'
-    at.first.reply = says(content)
+    at.first.reply = completionWith(content)
     expect(JSON.parse((await at.post(chat)).body)).nested.property('choices[0].message.content', content)
     const text = event({ choices: [{ delta: { content } }] })
     const failure = (key: string) => event({ error: { message: `bad key ${key}` } })
@@ -365,7 +365,7 @@ describe('ai-proxy @slow', () => {
       const served = async () => (await at.post(chat)).headers['x-kong-llm-model']
       at.first.reply = failsWith(503)
       await served()
-      at.first.reply = says('Back')
+      at.first.reply = completionWith('Back')
       expect(await served()).equal('openai/two')
       at.clock.advance(10_000)
       expect(await served()).equal('openai/one')

@@ -1,7 +1,12 @@
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
-import { failsWith, type MockProvider, mockUsage, says } from '../../../support/plugins/mock-provider.ts'
+import {
+  completionWith,
+  failsWith,
+  type MockProvider,
+  mockUsage,
+} from '../../../support/plugins/mock-provider.ts'
 import { type ModelRoute, startModelRoute } from '../../../support/plugins/model-route.ts'
 
 for (const name of ['ai-request-transformer', 'ai-response-transformer'])
@@ -37,7 +42,7 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
 
     it('takes the first match of the pattern, also if it has a word that equals the key', async () => {
       await configure({ transformation_extract_pattern: '\\{(.|\n)*\\}' })
-      at.first.reply = says('Sure: {\n"é": "sk-secret/one"} Enjoy!')
+      at.first.reply = completionWith('Sure: {\n"é": "sk-secret/one"} Enjoy!')
       expect((await at.post('Hello')).body).equal('{\n"é": "sk-secret/one"}')
     })
 
@@ -46,8 +51,8 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
       const cases: [MockProvider['reply'], string][] = [
         [failsWith(401), 'status code 401'],
         [failsWith(200), "no 'choices'"],
-        [says('none'), 'did not match'],
-        [says('12', 'length'), 'cut its answer short'],
+        [completionWith('none'), 'did not match'],
+        [completionWith('12', 'length'), 'cut its answer short'],
         [(response) => response.destroy(), 'no usable response'],
         [() => at.clock.advance(60_000), 'no usable response'],
       ]
@@ -81,7 +86,7 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
       await setup.add('key-auth')
       await configure()
       at.first.reply = (response, request) =>
-        says(JSON.parse(request.text).messages[1].content)(response, request)
+        completionWith(JSON.parse(request.text).messages[1].content)(response, request)
       expect((await at.post({ team: 'marketing' }, ['apikey', 'marketing'])).body).equal(
         '{"team":"marketing"}',
       )
@@ -98,14 +103,16 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
 
     it('follows valid instructions, and answers 500 to others', async () => {
       await configure({ parse_llm_response_json_instructions: true })
-      at.first.reply = says('{"status":209,"headers":{"x-a":1,"content-encoding":"br"},"body":"<a/>"}')
+      at.first.reply = completionWith(
+        '{"status":209,"headers":{"x-a":1,"content-encoding":"br"},"body":"<a/>"}',
+      )
       const response = await at.post('Hello')
       expect(response).include({ status: 209, body: '<a/>' })
       expect(response.headers).include({ 'x-a': '1' }).not.property('content-encoding')
-      at.first.reply = says('{"body":{"id":1234567890123456789}}')
+      at.first.reply = completionWith('{"body":{"id":1234567890123456789}}')
       expect((await at.post('Hello')).body).equal('{"id":1234567890123456789}')
       for (const answer of ['Sure!', '{"status":101}', '{"headers":{"a":"b\\nc"}}']) {
-        at.first.reply = says(answer)
+        at.first.reply = completionWith(answer)
         expect(await at.post('Hello'))
           .include({ status: 500 })
           .property('body')
@@ -126,7 +133,7 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
         response
           .writeHead(200, { 'Content-Type': 'application/json' })
           .end('{"usage":0,"pan":"4111","pin":"1"}')
-      at.first.reply = says('{"usage":1}')
+      at.first.reply = completionWith('{"usage":1}')
       expect((await at.post('Hello')).body).equal('{"n":"1","m":["1"]}')
       expect(at.first.asked[0]?.body).nested.property('messages[1].content', '{"pan":"x","pin":"x"}')
     })

@@ -13,7 +13,7 @@ import type { Entity } from '../../../../src/model/schema.ts'
 import { pluginTypes } from '../../../../src/node/host/plugins.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { GrpcServer } from '../../../support/proxy/grpc-server.ts'
-import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../../support/proxy/http2-client.ts'
 import { nextEvent } from '../../../support/wait.ts'
 
 describe('grpc-web', () => {
@@ -80,7 +80,7 @@ describe('grpc-web', () => {
   it('translates calls over HTTP/2', async () => {
     const session = await connectHttp2(plugin.gateway.tlsPort)
     const headers = { ':method': 'POST', ':path': '/test.Echo/one', 'content-type': 'application/grpc-web' }
-    const { status, body, trailers } = await askHttp2(session, headers, frame('hello'))
+    const { status, body, trailers } = await requestHttp2(session, headers, frame('hello'))
     session.close()
     expect([status, trailers]).deep.equal([200, undefined])
     expect(body).include('hello').include('grpc-status:0\r\n')

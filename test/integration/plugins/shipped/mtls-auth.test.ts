@@ -14,12 +14,12 @@ import { Upstream } from '../../../../src/testing/upstream.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../../../support/admin/gateway-admin.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { rootCertificate } from '../../../support/network/certificate.ts'
-import { type Issued, Issuing, isAuthority } from '../../../support/network/issuing.ts'
+import { type Issued, isAuthority, OpensslIssuer } from '../../../support/network/issuing.ts'
 import { requireProgram } from '../../../support/programs/program.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { beginHttp2 } from '../../../support/proxy/http2-client.ts'
 import { route } from '../../../support/proxy/models.ts'
-import { answeredTo, ask, type RawRequest, type RawResponse } from '../../../support/proxy/raw-http.ts'
+import { ask, type RawRequest, type RawResponse, readFullResponse } from '../../../support/proxy/raw-http.ts'
 import { shadowed } from '../../../support/proxy/shadowed.ts'
 import { eventually, nextEvent } from '../../../support/wait.ts'
 
@@ -41,7 +41,7 @@ function withMirroredSignature(issued: Issued): Issued {
 }
 
 describe('mtls-auth', () => {
-  let issuing: Issuing
+  let issuing: OpensslIssuer
   let root: Issued
   let stranger: Issued
   let alice: Issued
@@ -56,7 +56,7 @@ describe('mtls-auth', () => {
 
   before(async function () {
     requireProgram(this, 'openssl')
-    issuing = new Issuing()
+    issuing = new OpensslIssuer()
     root = issuing.authority('root')
     // Only its key tells it from the real one.
     stranger = issuing.authority('root')
@@ -483,7 +483,7 @@ describe('mtls-auth', () => {
     async function sendOnOne(tls: ConnectionOptions, ...hosts: string[]): Promise<string[]> {
       const session = connect(`https://127.0.0.1:${gateway.tlsPort}`, tls)
       await nextEvent(session, 'connect')
-      const all = hosts.map((host) => answeredTo(beginHttp2(session, '/', { headers: ['Host', host] })))
+      const all = hosts.map((host) => readFullResponse(beginHttp2(session, '/', { headers: ['Host', host] })))
       return (await Promise.all(all).finally(() => session.destroy())).map(outcomeOf)
     }
 

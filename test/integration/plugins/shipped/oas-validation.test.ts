@@ -5,7 +5,7 @@ import { stringify } from 'yaml'
 import type { Json, JsonObject } from '../../../../src/base/json.ts'
 import { compile } from '../../../../src/plugins/shipped/oas-validation/validator.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
-import { jsonType, verdictOf } from '../../../support/plugins/validator-trial.ts'
+import { jsonType, validationResultOf } from '../../../support/plugins/validator-trial.ts'
 import { route } from '../../../support/proxy/models.ts'
 import { ask, begin, type RawRequest } from '../../../support/proxy/raw-http.ts'
 import { until } from '../../../support/wait.ts'
@@ -40,7 +40,7 @@ describe('oas-validation', () => {
   const use = (document: Json, config?: JsonObject) => plugin.configure(configOf(document, config))
   const refusalOf = (document: Json, config?: JsonObject) => plugin.refusalOf(configOf(document, config))
   const send = (target: string, headers?: string[], request?: RawRequest) =>
-    verdictOf(plugin, target, headers, request)
+    validationResultOf(plugin, target, headers, request)
   const post = (body: RawRequest['body'], headers = jsonType) =>
     send('/', headers, { method: 'POST', ...(body !== undefined && { body }) })
 

@@ -6,7 +6,7 @@ import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { signedToken } from '../../../support/plugins/token.ts'
-import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../../support/proxy/http2-client.ts'
 import { ask, begin, exchange, type RawRequest } from '../../../support/proxy/raw-http.ts'
 import { nextEvent } from '../../../support/wait.ts'
 
@@ -419,7 +419,7 @@ describe('proxy-cache', () => {
     await configure({ request_method: ['POST'] })
     const session = await connectHttp2(plugin.gateway.tlsPort)
     for (const body of ['a', 'b']) {
-      const { headers } = await askHttp2(session, { ':method': 'POST' }, body)
+      const { headers } = await requestHttp2(session, { ':method': 'POST' }, body)
       expect(headers).include({ 'x-cache-status': 'Bypass' })
     }
     session.close()

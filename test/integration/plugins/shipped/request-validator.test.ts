@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import type { Json, JsonObject } from '../../../../src/base/json.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
-import { jsonType, verdictOf } from '../../../support/plugins/validator-trial.ts'
+import { jsonType, validationResultOf } from '../../../support/plugins/validator-trial.ts'
 import { route } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
 
@@ -20,7 +20,7 @@ describe('request-validator', () => {
       ...config,
     })
   const post = (value: Json, headers = jsonType) =>
-    verdictOf(plugin, '/', headers, { method: 'POST', body: JSON.stringify(value) })
+    validationResultOf(plugin, '/', headers, { method: 'POST', body: JSON.stringify(value) })
   const postAs = (type: string) => post(1, ['Content-Type', type])
 
   it("returns Kong's messages by default", async () => {
@@ -30,7 +30,7 @@ describe('request-validator', () => {
     expect(await post('1')).equal("400 request body doesn't conform to schema")
     expect(await post(1, [...jsonType, 'A', 'x'])).equal("400 request param doesn't conform to schema")
     expect(await postAs('text/plain')).equal('400 specified Content-Type is not allowed')
-    expect(await verdictOf(plugin, '/')).equal("400 request body doesn't conform to schema")
+    expect(await validationResultOf(plugin, '/')).equal("400 request body doesn't conform to schema")
   })
 
   it('uses the draft that is configured, and accepts nullable in each', async () => {
@@ -87,11 +87,10 @@ describe('request-validator', () => {
     const schema = '{"$ref":"#/definitions/n","definitions":{"n":{"type":"integer"}}}'
     const parameter = { in: 'query', name: 'a', required: null, explode: true, style: 'form', schema }
     await use({}, { parameter_schema: [parameter, { ...parameter, name: 'b', schema: '{}' }] })
-    expect([await verdictOf(plugin, '/'), await verdictOf(plugin, '/?a=1&b=x')]).deep.equal([
-      'valid',
-      'valid',
-    ])
-    expect(await verdictOf(plugin, '/?a=x')).equal('400 query parameter a must be an integer')
+    expect([await validationResultOf(plugin, '/'), await validationResultOf(plugin, '/?a=1&b=x')]).deep.equal(
+      ['valid', 'valid'],
+    )
+    expect(await validationResultOf(plugin, '/?a=x')).equal('400 query parameter a must be an integer')
     await plugin.configure({ parameter_schema: [] })
     expect(await postAs('text/plain')).equal('valid')
   })

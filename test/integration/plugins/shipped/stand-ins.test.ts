@@ -6,7 +6,7 @@ import { definePlugin, type Phases, Refusal } from '../../../../src/plugins/api/
 import { aiAndFunctionConfigs } from '../../../support/plugins/ai-and-functions.ts'
 import { isolateAws } from '../../../support/plugins/aws-environment.ts'
 import { luaOptions } from '../../../support/plugins/lua-gateway.ts'
-import { MockProvider, says } from '../../../support/plugins/mock-provider.ts'
+import { completionWith, MockProvider } from '../../../support/plugins/mock-provider.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { until } from '../../../support/wait.ts'
 
@@ -147,7 +147,7 @@ describe('stand-ins for the service', () => {
 
   describe('the model of ai-request-transformer', () => {
     beforeEach(() => {
-      cloud.reply = says('rewritten')
+      cloud.reply = completionWith('rewritten')
       return route.setup.add(
         'ai-request-transformer',
         aiAndFunctionConfigs(cloud.port)['ai-request-transformer'],
@@ -196,7 +196,7 @@ describe('stand-ins for the service', () => {
 
       it('has its response rewritten by ai-response-transformer', async () => {
         const model = resources.adopt(await new MockProvider().start(), (made) => made.stop())
-        model.reply = says('masked')
+        model.reply = completionWith('masked')
         await route.setup.add(
           'ai-response-transformer',
           aiAndFunctionConfigs(model.port)['ai-response-transformer'],

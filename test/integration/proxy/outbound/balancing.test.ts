@@ -34,7 +34,7 @@ import { addTo, passiveChecks, targetRows, upstreamRow } from '../../../support/
 import { collect, TestGateway } from '../../../support/proxy/gateway.ts'
 import { GrpcClient, GrpcServer } from '../../../support/proxy/grpc-server.ts'
 import { ask, begin, type RawRequest } from '../../../support/proxy/raw-http.ts'
-import { askUntil, nextEvent, until } from '../../../support/wait.ts'
+import { nextEvent, retryUntil, until } from '../../../support/wait.ts'
 
 /** A server that names itself. */
 class Target {
@@ -298,7 +298,7 @@ describe('balancing', () => {
     configure([100, 100], { healthchecks: { passive: passiveChecks(1) } })
     const [first, second] = targets as [Target, Target]
     first.status = 503
-    await askUntil(send, () => first.requests.length > 0)
+    await retryUntil(send, () => first.requests.length > 0)
     const { state } = (balancing.find('up') as Balancer).addresses[0] as TargetAddress
     await until(() => state.isOnTrial)
     const makeDue = () => state.trials.start(fairClock.monotonic() - 60_000)
@@ -830,7 +830,7 @@ describe('balancing', () => {
     targets.push(moved)
     await first.stop()
     dns.names.set('a.test', { addresses: ['127.0.0.2'], ttlSeconds: 0 })
-    await askUntil(sendBoth, () => moved.requests.length >= 4)
+    await retryUntil(sendBoth, () => moved.requests.length >= 4)
   })
 
   it('asks targets for the certificate of their own name, or of the host that the upstream names', async () => {

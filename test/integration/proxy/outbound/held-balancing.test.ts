@@ -16,7 +16,7 @@ import { luaOptions } from '../../../support/plugins/lua-gateway.ts'
 import { targetRows, upstreamRow } from '../../../support/proxy/balanced.ts'
 import { collect, TestGateway } from '../../../support/proxy/gateway.ts'
 import { route as routeModel } from '../../../support/proxy/models.ts'
-import { answeredTo, ask, begin } from '../../../support/proxy/raw-http.ts'
+import { ask, begin, readFullResponse } from '../../../support/proxy/raw-http.ts'
 import { until } from '../../../support/wait.ts'
 
 describe('a request that waits during a deployment', () => {
@@ -104,7 +104,7 @@ describe('a request that waits during a deployment', () => {
     await until(() => new ProxyCounters(gateway.counters).get('routed') === 1)
     deploy()
     exchange.body.end('end')
-    return [(await answeredTo(exchange)).status, ...received()]
+    return [(await readFullResponse(exchange)).status, ...received()]
   }
 
   function received(): string[] {

@@ -22,7 +22,7 @@ import { deafServer } from '../../../support/network/deaf-server.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
 import { freePort } from '../../../support/network/free-port.ts'
 import { createOutbound } from '../../../support/proxy/outbound.ts'
-import { askUntil, eventually, until } from '../../../support/wait.ts'
+import { eventually, retryUntil, until } from '../../../support/wait.ts'
 
 type Protocol = 'HTTP/1.1' | 'HTTP/2' | 'TCP'
 
@@ -199,7 +199,7 @@ describe('names of services', () => {
         expect(counters.get('upstreamNotOpened')).most(1)
         await serve(two)
         clock.advance(11_000)
-        await askUntil(send, (address) => address === two, { pause: async () => clock.advance(100) })
+        await retryUntil(send, (address) => address === two, { pause: async () => clock.advance(100) })
       })
 
       it('leaves an address that drops packets once the name has another, without using up a retry @slow', async () => {

@@ -12,7 +12,7 @@ import {
   sitesCertificateKey,
 } from '../../../support/network/certificate.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../../support/proxy/http2-client.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
 
 describe('HTTPS upstream with several sites', () => {
@@ -81,7 +81,7 @@ describe('HTTPS upstream with several sites', () => {
     gateway.addApi({ request_path: '/', upstream_url: url('grpcs', '127.0.0.1'), preserve_host: true })
     const client = await connectHttp2(gateway.tlsPort)
     for (const site of ['shop.example', 'a.blog.example', 'shop.example'])
-      expect(await askHttp2(client, { ':authority': site })).include({ status: 200, body: site })
+      expect(await requestHttp2(client, { ':authority': site })).include({ status: 200, body: site })
     client.close()
     expect(names()).deep.equal(['shop.example', 'a.blog.example'])
   })

@@ -3,7 +3,7 @@ import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import type { PluginResponse } from '../../../../src/plugins/api/response.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../../support/proxy/http2-client.ts'
 import { route } from '../../../support/proxy/models.ts'
 
 describe('trailers of a response that a plugin changes', () => {
@@ -19,7 +19,7 @@ describe('trailers of a response that a plugin changes', () => {
     route.forward(gateway, { host: 'test', url: upstream.url }).addPlugin('changing')
     const session = await connectHttp2(gateway.port, null)
     try {
-      return (await askHttp2(session)).trailers
+      return (await requestHttp2(session)).trailers
     } finally {
       session.destroy()
       await gateway.stop()

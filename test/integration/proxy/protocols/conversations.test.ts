@@ -6,7 +6,7 @@ import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { GrpcClient, GrpcServer } from '../../../support/proxy/grpc-server.ts'
-import { answerOf, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { connectHttp2, readHttp2Response } from '../../../support/proxy/http2-client.ts'
 import { api, route } from '../../../support/proxy/models.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent } from '../../../support/wait.ts'
@@ -37,7 +37,7 @@ describe('conversations', () => {
 
   /** Resolves when two uploads that began later were cut, one after the other. */
   async function outlastUploads(): Promise<void> {
-    for (let i = 0; i < 2; i++) expect(await answerOf(begin('uploads'))).include({ status: 408 })
+    for (let i = 0; i < 2; i++) expect(await readHttp2Response(begin('uploads'))).include({ status: 408 })
   }
 
   function addStreamingRoute(read_timeout: number): void {
@@ -65,14 +65,14 @@ describe('conversations', () => {
     })
 
   it('cuts a slow upload that calls itself gRPC on an ordinary route', async () => {
-    await answerOf(begin('uploads', { 'content-type': 'application/grpc' }))
+    await readHttp2Response(begin('uploads', { 'content-type': 'application/grpc' }))
     expect(new ProxyCounters(gateway.counters).rejections).include({ 'slow-upload': 1 })
   })
 
   it('keeps quiet requests of both protocols on a route without request_buffering', async () => {
     addStreamingRoute(60_000)
     const stream = begin('test')
-    const answer = answerOf(stream)
+    const answer = readHttp2Response(stream)
     const socket = await connect(gateway.port)
     const received = nextEvent(socket, 'data')
     socket.write('POST / HTTP/1.1\r\nHost: test\r\nContent-Length: 2\r\n\r\nx')
@@ -87,7 +87,7 @@ describe('conversations', () => {
   it('ends such a request when nothing has moved for read_timeout', async () => {
     addStreamingRoute(100)
     const stream = begin('test', { 'content-length': '2' })
-    expect(await answerOf(stream)).include({ status: 408 })
+    expect(await readHttp2Response(stream)).include({ status: 408 })
     await eventually(() => expect(new ProxyCounters(gateway.counters).get('open')).equal(0))
   })
 })

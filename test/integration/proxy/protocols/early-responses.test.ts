@@ -9,7 +9,7 @@ import { fairClock } from '../../../support/base/fair-clock.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { forEachProtocol } from '../../../support/proxy/protocol-variants.ts'
-import { answeredTo } from '../../../support/proxy/raw-http.ts'
+import { readFullResponse } from '../../../support/proxy/raw-http.ts'
 
 forEachProtocol('early responses', (way) => {
   let gateway: TestGateway
@@ -75,7 +75,7 @@ forEachProtocol('early responses', (way) => {
       await fairClock.sleep(400)
     }
     begun.body.end('end')
-    expect(await answeredTo(begun)).include({ status: 200, body: 'done' })
+    expect(await readFullResponse(begun)).include({ status: 200, body: 'done' })
   })
 
   it('aborts a response when the upstream stops reading the upload @slow', async () => {

@@ -10,8 +10,8 @@ import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import { UpstreamTlsContext } from '../../../../src/proxy/outbound/upstream-tls-context.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { inEachLane } from '../../../support/proxy/lanes.ts'
 import { route, type Subject } from '../../../support/proxy/models.ts'
+import { forEachParserPath } from '../../../support/proxy/parser-paths.ts'
 import { begin, connect, exchange } from '../../../support/proxy/raw-http.ts'
 import { nextEvent, until } from '../../../support/wait.ts'
 
@@ -34,7 +34,7 @@ const failsLate = definePlugin({
   },
 })
 
-inEachLane('an event stream', (lane) => {
+forEachParserPath('an event stream', (lane) => {
   let respond: (response: ServerResponse) => void
   let gateway: TestGateway
   let subject: Subject

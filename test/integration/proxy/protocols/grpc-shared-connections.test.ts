@@ -13,7 +13,7 @@ import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { GrpcClient, GrpcServer } from '../../../support/proxy/grpc-server.ts'
-import { answerOf, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { connectHttp2, readHttp2Response } from '../../../support/proxy/http2-client.ts'
 import { forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
 import { eventually, nextEvent } from '../../../support/wait.ts'
 
@@ -141,7 +141,7 @@ forRoutesAndApis('a shared connection to a gRPC service', (model) => {
       for (const [a, headers] of Object.entries({ sudden: {}, announced: { trailer: 'a' } })) {
         const call = session.request({ ...callHead, ...headers }, { waitForTrailers: true })
         call.on('wantTrailers', () => call.sendTrailers({ a }))
-        expect((await answerOf(call.end())).trailers).include({ 'grpc-status': '0' })
+        expect((await readHttp2Response(call.end())).trailers).include({ 'grpc-status': '0' })
       }
       expect([received, connections.length, await end()]).deep.equal([['announced'], 2, status.OK])
     })

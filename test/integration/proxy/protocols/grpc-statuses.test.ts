@@ -6,7 +6,7 @@ import { status } from '@grpc/grpc-js'
 import { expect } from 'chai'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { GrpcClient } from '../../../support/proxy/grpc-server.ts'
-import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../../support/proxy/http2-client.ts'
 import { frame, int32 } from '../../../support/proxy/http2-frames.ts'
 import { forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
 import { nextEvent } from '../../../support/wait.ts'
@@ -53,7 +53,7 @@ forRoutesAndApis('the status of a gRPC call', (model) => {
 
   async function askPlainly(headers = {}) {
     const session = await connectHttp2(gateway.port, null)
-    return askHttp2(session, { ':method': 'POST', ...headers }, '').finally(() => session.destroy())
+    return requestHttp2(session, { ':method': 'POST', ...headers }, '').finally(() => session.destroy())
   }
 
   /** `stream.close` would end the response first. */

@@ -22,7 +22,7 @@ import { freeAddress, freePort } from '../../../support/network/free-port.ts'
 import { TcpProxy } from '../../../support/network/tcp-proxy.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { GrpcClient, GrpcServer, tlsCredentials } from '../../../support/proxy/grpc-server.ts'
-import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { connectHttp2, requestHttp2 } from '../../../support/proxy/http2-client.ts'
 import { type Forwarding, forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
@@ -206,7 +206,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       forward({ host: 'other' })
       const session = await connectHttp2(gateway.tlsPort)
       const headers = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' }
-      const answered = await askHttp2(session, headers, 'x')
+      const answered = await requestHttp2(session, headers, 'x')
       session.destroy()
       expect(answered).include({ status: 200, body: '', trailers: undefined })
       expect(answered.headers).include({
@@ -225,7 +225,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
         model.isApi ? [426, '{"message":"Please use HTTP2 protocol"}\n', 'HTTP/2'] : [415, '', undefined],
       )
       const session = await connectHttp2(gateway.tlsPort)
-      expect(await askHttp2(session, { ':method': 'POST' }, 'x')).include({ status: 415 })
+      expect(await requestHttp2(session, { ':method': 'POST' }, 'x')).include({ status: 415 })
       session.destroy()
     })
 

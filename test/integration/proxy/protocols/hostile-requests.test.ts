@@ -5,8 +5,8 @@ import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { inEachLaneAndModel, type Lane } from '../../../support/proxy/lanes.ts'
 import type { Model } from '../../../support/proxy/models.ts'
+import { forEachParserPathAndModel, type ParserPath } from '../../../support/proxy/parser-paths.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
 import { type Recorded, StrictUpstream, valuesOf } from '../../../support/proxy/strict-upstream.ts'
 import { until } from '../../../support/wait.ts'
@@ -19,7 +19,7 @@ class Pair {
   readonly gateway: TestGateway
   readonly #model: Model
 
-  constructor(lane: Lane, model: Model) {
+  constructor(lane: ParserPath, model: Model) {
     this.#model = model
     this.gateway = new TestGateway({ lane })
   }
@@ -141,7 +141,7 @@ function differences(wanted: Passed, got: Recorded | undefined): string[] {
   return faults
 }
 
-inEachLaneAndModel('hostile requests', (lane, model) => {
+forEachParserPathAndModel('hostile requests', (lane, model) => {
   let pairs: Pair[]
 
   before(async () => {

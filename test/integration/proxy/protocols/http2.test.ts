@@ -14,8 +14,12 @@ import { certificate } from '../../../support/network/certificate.ts'
 import { curl } from '../../../support/programs/curl.ts'
 import { requireProgram } from '../../../support/programs/program.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
-import { answerOf, askHttp2, connectHttp2, type Http2Answered } from '../../../support/proxy/http2-client.ts'
-import { lanes } from '../../../support/proxy/lanes.ts'
+import {
+  connectHttp2,
+  type Http2Response,
+  readHttp2Response,
+  requestHttp2,
+} from '../../../support/proxy/http2-client.ts'
 import {
   type Forwarding,
   forRoutesAndApis,
@@ -23,6 +27,7 @@ import {
   route,
   type Subject,
 } from '../../../support/proxy/models.ts'
+import { parserPaths } from '../../../support/proxy/parser-paths.ts'
 import { ask, connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
@@ -74,7 +79,7 @@ function suite(isEncrypted: boolean, model: Model): void {
     return subject
   }
 
-  const seen = ({ body }: Http2Answered) => JSON.parse(body) as Seen
+  const seen = ({ body }: Http2Response) => JSON.parse(body) as Seen
   const count = (counter: Counter) => new ProxyCounters(gateway.counters).get(counter)
   const open = () => (['active', 'reading', 'writing', 'waiting'] as const).map(count)
 
@@ -87,7 +92,7 @@ function suite(isEncrypted: boolean, model: Model): void {
 
     if (!isEncrypted) {
       it('recognizes a preface that arrives in pieces, in both lanes', async () => {
-        for (const lane of lanes) {
+        for (const lane of parserPaths) {
           await restart({ lane })
           const socket = (await connect(gateway.port)).setNoDelay()
           for (const char of preface)
@@ -145,7 +150,7 @@ function suite(isEncrypted: boolean, model: Model): void {
   describe('HTTP/2 request', () => {
     it('forwards and records an HTTP/2 request like an HTTP/1.1 request', async () => {
       forward()
-      const answered = await askHttp2(session, { ':path': '/a%2Fb?x=1', 'X-Own': 'y' })
+      const answered = await requestHttp2(session, { ':path': '/a%2Fb?x=1', 'X-Own': 'y' })
       expect(answered).include({ status: 200, code: 0 })
       expect(answered.headers).include({ server: 'upstream/1', via: model.via })
       expect(answered.headers).not.have.any.keys('connection', 'keep-alive', 'transfer-encoding')
@@ -175,13 +180,13 @@ function suite(isEncrypted: boolean, model: Model): void {
       })
       await restart({ plugins: [looking] })
       forward().addPlugin('looking')
-      await askHttp2(session)
+      await requestHttp2(session)
       expect(versions).deep.equal(['2.0'])
     })
 
     it('joins several cookie fields into one', async () => {
       forward()
-      const { rawHeaders } = seen(await askHttp2(session, { cookie: ['a=1', 'b=2'], z: '3' }))
+      const { rawHeaders } = seen(await requestHttp2(session, { cookie: ['a=1', 'b=2'], z: '3' }))
       expect(rawHeaders.slice(2, 6)).deep.equal(['cookie', 'a=1; b=2', 'z', '3'])
     })
 
@@ -189,21 +194,21 @@ function suite(isEncrypted: boolean, model: Model): void {
       await restart({ limits: { fieldLineBytesMax: 400, headBytesMax: 2000 } })
       forward()
       const withCookies = (count: number) =>
-        askHttp2(session, { cookie: Array(count).fill(`a=${'b'.repeat(300)}`) })
+        requestHttp2(session, { cookie: Array(count).fill(`a=${'b'.repeat(300)}`) })
       expect(await withCookies(5)).include({ status: 200 })
       expect(await withCookies(7)).include({ status: model.isApi ? 431 : 400 })
     })
 
     it("keeps the client's host with preserve_host, and removes te", async () => {
       forward({ preservesHost: true })
-      const { headers } = seen(await askHttp2(session, { te: 'trailers' }))
+      const { headers } = seen(await requestHttp2(session, { te: 'trailers' }))
       // A route passes `TE: trailers` on, as Kong 3 does.
       expect([headers.host, headers.te]).deep.equal(['test', model.isApi ? undefined : 'trailers'])
     })
 
     it('forwards body, Content-Length and trailers of an HTTP/2 request', async () => {
       forward({ streamsBodies: true })
-      const sized = seen(await askHttp2(session, { ':method': 'POST', 'content-length': 5 }, 'hello'))
+      const sized = seen(await requestHttp2(session, { ':method': 'POST', 'content-length': 5 }, 'hello'))
       expect(sized).include({ body: 'hello' })
       expect(sized.headers).include({ 'content-length': '5' })
       const stream = session.request(
@@ -212,7 +217,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       )
       stream.on('wantTrailers', () => stream.sendTrailers({ 'x-sum': '7' }))
       stream.end('hello')
-      const chunked = seen(await answerOf(stream))
+      const chunked = seen(await readHttp2Response(stream))
       expect(chunked).include({ body: 'hello' })
       expect(chunked.headers).include({ 'transfer-encoding': 'chunked' })
       expect(chunked.trailers).deep.equal({ 'x-sum': '7' })
@@ -220,9 +225,9 @@ function suite(isEncrypted: boolean, model: Model): void {
 
     it('sends 100 Continue once the upstream wants the body', async () => {
       forward()
-      const { informed } = await askHttp2(session, { ':method': 'POST', expect: '100-continue' }, 'x')
+      const { informed } = await requestHttp2(session, { ':method': 'POST', expect: '100-continue' }, 'x')
       expect(informed).deep.equal([100])
-      const other = await askHttp2(
+      const other = await requestHttp2(
         session,
         { ':method': 'POST', ':authority': 'none', expect: '100-continue' },
         'x',
@@ -240,7 +245,7 @@ function suite(isEncrypted: boolean, model: Model): void {
           response.writeHead(status, status === 204 ? {} : { 'Content-Length': '5' })
           response.end()
         }
-        const answered = await askHttp2(session, { ':method': method })
+        const answered = await requestHttp2(session, { ':method': method })
         expect(answered).include({ status, body: '', code: 0 })
         expect(answered.headers['content-length']).equal(status === 204 ? undefined : '5')
       }
@@ -259,7 +264,7 @@ function suite(isEncrypted: boolean, model: Model): void {
         response.addTrailers({ 'X-Sum': '7' })
         response.end()
       }
-      const answered = await askHttp2(session, model.isApi ? {} : { te: 'trailers' })
+      const answered = await requestHttp2(session, model.isApi ? {} : { te: 'trailers' })
       expect(answered).include({ body: 'hello' })
       expect(answered.headers['set-cookie']).deep.equal(['a=1', 'b=2'])
       expect(answered.headers).include({ trailer: 'X-Sum' }).and.not.have.property('x-gone')
@@ -272,7 +277,7 @@ function suite(isEncrypted: boolean, model: Model): void {
         response.writeEarlyHints({ link: '</a>; rel=preload' })
         response.end('hello')
       }
-      expect((await askHttp2(session)).informed).deep.equal([103])
+      expect((await requestHttp2(session)).informed).deep.equal([103])
     })
 
     for (const status of [102, 103])
@@ -282,7 +287,7 @@ function suite(isEncrypted: boolean, model: Model): void {
           request.socket.write(`HTTP/1.1 ${status} Soon\r\nContent-Length: 0\r\n\r\n`)
           response.end('hello')
         }
-        expect(await askHttp2(session)).deep.include({ informed: [status], status: 200 })
+        expect(await requestHttp2(session)).deep.include({ informed: [status], status: 200 })
       })
 
     it('sends its own responses like over HTTP/1.1', async () => {
@@ -296,11 +301,11 @@ function suite(isEncrypted: boolean, model: Model): void {
           'x-kong-response-latency': ms,
           ...rest
         },
-      }: Pick<Http2Answered, 'headers'>) => rest
+      }: Pick<Http2Response, 'headers'>) => rest
       const headers = ['Host', 'none']
       const before = await ask(port(), '/x', { headers, ...(isEncrypted && { tls: {} }) })
-      const now = await askHttp2(session, { ':authority': 'none', ':path': '/x' })
-      const page = ({ status, body, headers }: Pick<Http2Answered, 'status' | 'body' | 'headers'>) => [
+      const now = await requestHttp2(session, { ':authority': 'none', ':path': '/x' })
+      const page = ({ status, body, headers }: Pick<Http2Response, 'status' | 'body' | 'headers'>) => [
         status,
         body.replace(String(headers['x-kong-request-id']), ''),
       ]
@@ -313,11 +318,11 @@ function suite(isEncrypted: boolean, model: Model): void {
       const stream = session.request({ ':authority': 'test', ':path': '/', ':method': 'POST' })
       // More than the window of a stream: it would never go out.
       stream.write(Buffer.alloc(1024 * 1024))
-      const answered = await answerOf(stream)
+      const answered = await readHttp2Response(stream)
       expect(answered).include({ status: 401, code: 0 })
       expect(upstream.requests).equal(0)
       await eventually(() => expect(count('waiting')).equal(1))
-      expect(await askHttp2(session)).include({ status: 401 })
+      expect(await requestHttp2(session)).include({ status: 401 })
     })
   })
 
@@ -326,7 +331,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       forward()
       upstream.answer = (request, response) => request.pipe(response)
       const body = Buffer.alloc(1024 * 1024, 'troop')
-      const all = Array.from({ length: 8 }, () => askHttp2(session, { ':method': 'POST' }, body))
+      const all = Array.from({ length: 8 }, () => requestHttp2(session, { ':method': 'POST' }, body))
       for (const answered of await Promise.all(all)) expect(answered.body === body.toString()).equal(true)
       expect(count('accepted')).equal(1)
       expect(open()).deep.equal([1, 0, 0, 1])
@@ -340,10 +345,10 @@ function suite(isEncrypted: boolean, model: Model): void {
         else void taken.promise.then(() => request.resume().on('end', () => response.end('slow')))
       }
       const stream = session.request({ ':authority': 'test', ':path': '/', ':method': 'POST' })
-      const slow = answerOf(stream)
+      const slow = readHttp2Response(stream)
       const size = 32 * 1024 * 1024
       stream.end(Buffer.alloc(size))
-      expect((await askHttp2(session)).body).equal('quick')
+      expect((await requestHttp2(session)).body).equal('quick')
       expect(stream.bufferSize).greaterThan(size / 2)
       taken.resolve()
       expect((await slow).body).equal('slow')
@@ -372,7 +377,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       const stream = session.request({ ':authority': 'test', ':path': '/' })
       await nextEvent(stream, 'response')
       await stopped.promise
-      expect((await askHttp2(session, { ':authority': 'none' })).status).equal(404)
+      expect((await requestHttp2(session, { ':authority': 'none' })).status).equal(404)
       expect(written).lessThan(size / 2)
       let read = 0
       for await (const piece of stream) read += (piece as Buffer).length
@@ -398,7 +403,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       stream.close(8)
       await aborted.promise
       expect((await gateway.record()).response).include({ status: 499 })
-      expect(await askHttp2(session, { ':path': '/quick' })).include({ body: 'quick' })
+      expect(await requestHttp2(session, { ':path': '/quick' })).include({ body: 'quick' })
       expect(open()).deep.equal([1, 0, 0, 1])
     })
 
@@ -428,16 +433,16 @@ function suite(isEncrypted: boolean, model: Model): void {
         response.writeHead(200, { 'Content-Length': '10' })
         response.write('hello', () => response.destroy())
       }
-      expect(await askHttp2(session)).include({ status: 200, body: 'hello', code: 2 })
+      expect(await requestHttp2(session)).include({ status: 200, body: 'hello', code: 2 })
       upstream.answer = undefined
-      expect(await askHttp2(session)).include({ status: 200, code: 0 })
+      expect(await requestHttp2(session)).include({ status: 200, code: 0 })
     })
 
     it('aborts all upstream requests of a client that disconnects', async () => {
       forward()
       let closed = 0
       upstream.answer = (_request, response) => void response.on('close', () => closed++)
-      for (let i = 0; i < 5; i++) void askHttp2(session, { ':path': `/${i}` })
+      for (let i = 0; i < 5; i++) void requestHttp2(session, { ':path': `/${i}` })
       await eventually(() => expect(upstream.requests).equal(5))
       session.destroy()
       await eventually(() => expect(closed).equal(5))
@@ -460,7 +465,7 @@ function suite(isEncrypted: boolean, model: Model): void {
         most = Math.max(most, ++now)
         setImmediate(() => response.end('x', () => now--))
       }
-      const all = await Promise.all(Array.from({ length: 20 }, () => askHttp2(session)))
+      const all = await Promise.all(Array.from({ length: 20 }, () => requestHttp2(session)))
       expect(all.every(({ status }) => status === 200)).equal(true)
       expect(most).within(1, 3)
     })
@@ -470,19 +475,19 @@ function suite(isEncrypted: boolean, model: Model): void {
       forward()
       const answers: (() => void)[] = []
       upstream.answer = (_request, response) => void answers.push(() => response.end('x'))
-      const first = [askHttp2(session), askHttp2(session)]
+      const first = [requestHttp2(session), requestHttp2(session)]
       await eventually(() => expect(answers.length).equal(2))
-      expect(await askHttp2(session)).include({ status: 0, code: 7 })
+      expect(await requestHttp2(session)).include({ status: 0, code: 7 })
       for (const answer of answers) answer()
       await Promise.all(first)
       upstream.answer = undefined
-      expect(await askHttp2(session)).include({ status: 200 })
+      expect(await requestHttp2(session)).include({ status: 200 })
     })
 
     it('closes an idle HTTP/2 connection with GOAWAY', async () => {
       await restart({ limits: { idleMs: 100 } })
       forward()
-      await askHttp2(session)
+      await requestHttp2(session)
       const [code] = await nextEvent(session, 'goaway')
       expect(code).equal(0)
       await eventually(() => expect(count('active')).equal(0))
@@ -501,9 +506,9 @@ function suite(isEncrypted: boolean, model: Model): void {
       forward()
       const stream = session.request({ ':authority': 'test', ':path': '/', ':method': 'POST' })
       stream.write('some')
-      expect(await answerOf(stream)).include({ status: 408 })
+      expect(await readHttp2Response(stream)).include({ status: 408 })
       expect(refusals()).include({ 'slow-upload': 1 })
-      expect(await askHttp2(session)).include({ status: 200 })
+      expect(await requestHttp2(session)).include({ status: 200 })
     })
 
     it('resets the stream of a response that the client does not read, and keeps the connection', async () => {
@@ -517,7 +522,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       await new Promise<void>((resolve) => stream.once('close', resolve))
       expect(stream.rstCode).equal(2)
       expect(refusals()).include({ 'slow-download': 1 })
-      expect(await askHttp2(session)).include({ status: 200 })
+      expect(await requestHttp2(session)).include({ status: 200 })
     })
   })
 
@@ -528,7 +533,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       upstream.answer = (_request, response) => void answers.push(() => response.end('x'))
       const goodbyes: [code: number, last: number][] = []
       session.on('goaway', (code, last) => goodbyes.push([code, last]))
-      const first = askHttp2(session)
+      const first = requestHttp2(session)
       await eventually(() => expect(answers.length).equal(1))
       const drained = inbound().drain()
       await eventually(() => expect(goodbyes.length).equal(2))
@@ -547,14 +552,14 @@ function suite(isEncrypted: boolean, model: Model): void {
       inbound().endKeepAlive()
       for (const client of [session, await connectClient()]) {
         const goodbye = nextEvent(client, 'goaway')
-        expect(await askHttp2(client)).include({ status: 200 })
+        expect(await requestHttp2(client)).include({ status: 200 })
         expect((await goodbye).slice(0, 2)).deep.equal([0, 1])
         await until(() => client.destroyed)
       }
     })
 
     it('tells an idle client at once which request was the last, so that it can repeat later ones', async () => {
-      await askHttp2(session)
+      await requestHttp2(session)
       const goodbyes: [code: number, last: number][] = []
       session.on('goaway', (code, last) => goodbyes.push([code, last]))
       await inbound().drain()
@@ -575,7 +580,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       await restart({ graceMs: 50 })
       forward()
       upstream.answer = () => {}
-      const waiting = askHttp2(session)
+      const waiting = requestHttp2(session)
       await eventually(() => expect(upstream.requests).equal(1))
       await inbound().stop()
       expect(await waiting).include({ status: 0 })

@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { runs } from '../../../fuzz/runs.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
+import { forEachParserPathAndModel } from '../../../support/proxy/parser-paths.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
 import { StrictUpstream } from '../../../support/proxy/strict-upstream.ts'
 import { nextEvent, until } from '../../../support/wait.ts'
@@ -22,7 +22,7 @@ async function statusOf(socket: Socket, bytes: string): Promise<string> {
   return text.split('HTTP/1.1 ')[1]?.slice(0, 3) as string
 }
 
-inEachLaneAndModel('odd header lines', (lane, model) => {
+forEachParserPathAndModel('odd header lines', (lane, model) => {
   let gateway: TestGateway
   let upstream: StrictUpstream
   before(async () => {

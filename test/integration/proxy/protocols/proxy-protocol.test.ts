@@ -9,8 +9,8 @@ import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { type Seen, Upstream } from '../../../../src/testing/upstream.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
-import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
 import type { Subject } from '../../../support/proxy/models.ts'
+import { forEachParserPathAndModel } from '../../../support/proxy/parser-paths.ts'
 import { binaryHeader, extensions, ipv4Block, textHeader } from '../../../support/proxy/proxy-headers.ts'
 import { connect, exchange, trusting } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
@@ -20,7 +20,7 @@ const headers = { 'version 1': textHeader(client), 'version 2': binaryHeader('21
 const claims = 'X-Forwarded-For: 198.51.100.1\r\nX-Forwarded-Proto: https\r\n'
 const request = (lines = '') => `GET / HTTP/1.1\r\nHost: test\r\n${lines}Connection: close\r\n\r\n`
 
-inEachLaneAndModel('the PROXY protocol', (lane, model) => {
+forEachParserPathAndModel('the PROXY protocol', (lane, model) => {
   let upstream: Upstream
   let gateway: TestGateway
   let subject: Subject

@@ -5,11 +5,11 @@ import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
-import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
+import { forEachParserPathAndModel } from '../../../support/proxy/parser-paths.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
 import { eventually } from '../../../support/wait.ts'
 
-inEachLaneAndModel('slow clients', (lane, model) => {
+forEachParserPathAndModel('slow clients', (lane, model) => {
   let upstream: Upstream
   let gateway: TestGateway
 

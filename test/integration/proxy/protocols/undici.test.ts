@@ -4,10 +4,10 @@ import { expect } from 'chai'
 import { Client, type Dispatcher, Pool } from 'undici'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
+import { forEachParserPathAndModel } from '../../../support/proxy/parser-paths.ts'
 import { trusting } from '../../../support/proxy/raw-http.ts'
 
-inEachLaneAndModel('undici', (lane, model) => {
+forEachParserPathAndModel('undici', (lane, model) => {
   let upstream: Upstream
   let gateway: TestGateway
 

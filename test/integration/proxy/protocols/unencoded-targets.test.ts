@@ -3,9 +3,9 @@ import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
-import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
+import { connectHttp2, requestHttp2 } from '../../../support/proxy/http2-client.ts'
 import { api, route } from '../../../support/proxy/models.ts'
+import { forEachParserPathAndModel } from '../../../support/proxy/parser-paths.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
 import { nextEvent } from '../../../support/wait.ts'
 
@@ -21,7 +21,7 @@ async function send(socket: Socket, request: string): Promise<string> {
   return text
 }
 
-inEachLaneAndModel('a target that is not percent-encoded', (lane, model) => {
+forEachParserPathAndModel('a target that is not percent-encoded', (lane, model) => {
   let gateway: TestGateway
   let upstream: Upstream
   beforeEach(async () => {
@@ -36,7 +36,7 @@ inEachLaneAndModel('a target that is not percent-encoded', (lane, model) => {
 
   async function askOverHttp2(path: string) {
     const session = await connectHttp2(gateway.port, null)
-    return askHttp2(session, { ':path': path }).finally(() => session.destroy())
+    return requestHttp2(session, { ':path': path }).finally(() => session.destroy())
   }
 
   for (const scheme of ['http', 'https']) {

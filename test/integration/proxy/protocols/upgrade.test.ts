@@ -13,12 +13,12 @@ import { Upstream } from '../../../../src/testing/upstream.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
-import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
 import type { Forwarding, Subject } from '../../../support/proxy/models.ts'
+import { forEachParserPathAndModel } from '../../../support/proxy/parser-paths.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
-inEachLaneAndModel('WebSocket', (lane, model) => {
+forEachParserPathAndModel('WebSocket', (lane, model) => {
   let gateway: TestGateway
   let server: http.Server
   let sockets: WebSocketServer

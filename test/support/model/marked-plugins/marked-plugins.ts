@@ -1,5 +1,5 @@
-// Two custom plugins that declare no secrets, and rows for them in which each undeclared text contains the
-// marker.
+// Two custom plugins that declare no secrets, and rows for them in which each undeclared string contains the
+// secret marker (marked-secrets.ts).
 import { fileURLToPath } from 'node:url'
 import type { Json, JsonObject } from '../../../../src/base/json.ts'
 import { markedFile, marker } from '../marked-secrets.ts'

@@ -6,7 +6,7 @@ import type { JsonObject } from '../../../../src/base/json.ts'
 import {
   type Ask,
   addUser,
-  asking,
+  adminClientOf,
   emergencyToken,
   filesOf,
   withUsers,
@@ -78,7 +78,7 @@ describeWithKeyring('callers without a credential', (keyring_keys) => {
   before(async () => {
     group = await NodeGroup.make()
     node = await group.start({ ...withUsers, keyring_keys })
-    portal = asking(node, await addUser(node, 'portal', 'consumer-admin'))
+    portal = adminClientOf(node, await addUser(node, 'portal', 'consumer-admin'))
     const routes = Object.entries(doors).map(([name, [anonymous, acl]]) => ({
       name,
       paths: [`/${name}`],
@@ -86,7 +86,9 @@ describeWithKeyring('callers without a credential', (keyring_keys) => {
     }))
     const services = [{ name: 'shop', url: group.upstream.url, routes }]
     const files = filesOf({ services, consumers, consumer_groups: [{ name: 'blocked', plugins: [ban] }] })
-    expect((await asking(node, emergencyToken)('POST /config/apply', files)).body.errors).to.deep.equal([])
+    expect(
+      (await adminClientOf(node, emergencyToken)('POST /config/apply', files)).body.errors,
+    ).to.deep.equal([])
   })
   after(() => group?.remove())
 

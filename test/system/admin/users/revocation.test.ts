@@ -8,7 +8,7 @@ import { EventClient } from '../../../support/admin/event-client.ts'
 import {
   type Ask,
   addUser,
-  asking,
+  adminClientOf,
   emergencyToken,
   filesOf,
   tokenHeader,
@@ -16,11 +16,11 @@ import {
 } from '../../../support/admin/users.ts'
 import { TcpProxy } from '../../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../../support/node/node-group.ts'
-import { type Answer, NodeProcess, patientCluster } from '../../../support/node/node-process.ts'
-import { untilWhole } from '../../../support/node/recovery.ts'
-import { askUntil, eventually, nextEvent, until } from '../../../support/wait.ts'
+import { NodeProcess, patientCluster, type TestResponse } from '../../../support/node/node-process.ts'
+import { untilAllNodesCounted } from '../../../support/node/recovery.ts'
+import { eventually, nextEvent, retryUntil, until } from '../../../support/wait.ts'
 
-const statusesOf = (answers: readonly Answer[]) => answers.map(({ status }) => status)
+const statusesOf = (answers: readonly TestResponse[]) => answers.map(({ status }) => status)
 const consumers = (prefix: string, length: number) => ({
   consumers: Array.from({ length }, (_, i) => ({ username: `${prefix}-${i}` })),
 })
@@ -32,7 +32,7 @@ describe('a user on three nodes', () => {
   let root: Ask
 
   const everywhere = (token: string, request = 'GET /services') =>
-    Promise.all(nodes.map((node) => asking(node, token)(request)))
+    Promise.all(nodes.map((node) => adminClientOf(node, token)(request)))
 
   /** Returns the position of a revocation that all nodes have. */
   async function revoke(request: string, body?: JsonObject): Promise<number> {
@@ -58,8 +58,8 @@ describe('a user on three nodes', () => {
       return node
     }
     nodes = [await start(), await start(), await start()]
-    root = asking(nodes[0], emergencyToken)
-    await untilWhole(nodes, tokenHeader(emergencyToken))
+    root = adminClientOf(nodes[0], emergencyToken)
+    await untilAllNodesCounted(nodes, tokenHeader(emergencyToken))
   })
   after(async () => {
     await group?.remove()
@@ -84,7 +84,7 @@ describe('a user on three nodes', () => {
       const token = await addUser(nodes[0], name, 'admin')
       let written = 0
       const writers = Array.from({ length: 18 }, async (_, writer) => {
-        const ask = asking(nodes[writer % 3] as NodeProcess, token)
+        const ask = adminClientOf(nodes[writer % 3] as NodeProcess, token)
         for (let i = 0; ; i++, written++) {
           // A request whose body is under way loses its connection.
           const { status } = await ask('POST /consumers', { username: `${name}-${writer}-${i}` }).catch(
@@ -111,9 +111,9 @@ describe('a user on three nodes', () => {
       const holder = releases.adopt(new pg.Client({ ...group.database }), (client) => client.end())
       await holder.connect()
       await holder.query('begin; lock table gateway_consumers in share mode')
-      const applied = asking(nodes[1], token)('POST /config/apply', filesOf(consumers(name, rows)))
+      const applied = adminClientOf(nodes[1], token)('POST /config/apply', filesOf(consumers(name, rows)))
       const waiting = `select from pg_locks where relation = 'gateway_consumers'::regclass and not granted`
-      await askUntil(
+      await retryUntil(
         () => group.database.query(waiting),
         ({ length }) => length > 0,
       )
@@ -169,9 +169,9 @@ describe('a user on three nodes', () => {
     await holder.connect()
     // A table of Kong 0.8, since the deletion of a user reads the others for the version that they require.
     await holder.query('begin; lock table consumers')
-    const read = asking(nodes[1], token, 'ask')('GET /consumers/newcomer')
+    const read = adminClientOf(nodes[1], token, 'ask')('GET /consumers/newcomer')
     const waiting = `select from pg_locks where relation = 'consumers'::regclass and not granted`
-    await askUntil(
+    await retryUntil(
       () => group.database.query(waiting),
       ({ length }) => length > 0,
     )
@@ -207,13 +207,13 @@ describe('a user on three nodes', () => {
   })
 
   it('can remove, disable and demote itself', async () => {
-    const answers: Answer[] = []
+    const answers: TestResponse[] = []
     for (const [name, method, body] of [
       ['removed', 'DELETE', undefined],
       ['disabled', 'PATCH', { enabled: false }],
       ['demoted', 'PATCH', { roles: ['admin'] }],
     ] as const) {
-      const self = asking(nodes[1], await addUser(nodes[0], name, 'super-admin'))
+      const self = adminClientOf(nodes[1], await addUser(nodes[0], name, 'super-admin'))
       answers.push(await self(`${method} /rbac/users/${name}`, body), await self('GET /rbac/users'))
     }
     expect(statusesOf(answers)).to.deep.equal([204, 401, 200, 401, 200, 403])
@@ -226,8 +226,8 @@ describe('a user on three nodes', () => {
         await addUser(nodes[0], `b${i}`, 'super-admin'),
       ]
       const answers = await Promise.all([
-        asking(nodes[1], a)(`DELETE /rbac/users/b${i}`),
-        asking(nodes[2], b)(`DELETE /rbac/users/a${i}`),
+        adminClientOf(nodes[1], a)(`DELETE /rbac/users/b${i}`),
+        adminClientOf(nodes[2], b)(`DELETE /rbac/users/a${i}`),
       ])
       expect(statusesOf(answers).sort()).to.deep.equal([204, 401])
     }
@@ -239,14 +239,16 @@ describe('a user on three nodes', () => {
       await addUser(nodes[0], 'former', 'admin'),
     ]
     await revoke('DELETE /rbac/users/former')
-    for (const node of nodes) await asking(node, emergencyToken)('DELETE /cache')
+    for (const node of nodes) await adminClientOf(node, emergencyToken)('DELETE /cache')
     await wire.stop()
     expect(statusesOf(await everywhere(reader))).to.deep.equal([200, 200, 200])
     expect(statusesOf(await everywhere(revoked))).to.deep.equal([401, 401, 401])
     expect(statusesOf(await everywhere(emergencyToken, 'GET /rbac/users/oncall'))).to.deep.equal([
       200, 200, 200,
     ])
-    expect((await asking(nodes[1], reader)('POST /consumers', { username: 'later' })).status).to.equal(503)
+    expect((await adminClientOf(nodes[1], reader)('POST /consumers', { username: 'later' })).status).to.equal(
+      503,
+    )
   })
 })
 
@@ -261,7 +263,7 @@ describe('a user on one node', () => {
     const custom_plugins = [fileURLToPath(new URL('../../../support/plugins/guest-book.ts', import.meta.url))]
     const node = await group.start({ ...withUsers, custom_plugins })
     const token = await addUser(node, 'former', 'super-admin')
-    const former = asking(node, token)
+    const former = adminClientOf(node, token)
     const created = await former('POST /consumers', { username: 'known' })
     expect((await former('POST /guest-book', { consumer: created.body.id })).status).to.equal(201)
     await group.database.query('delete from visits')
@@ -282,7 +284,7 @@ describe('a user on one node', () => {
       await former('POST /config/undo', { position: Number(created.headers.get('x-troop-position')) }),
       await former('POST /guest-book', { consumer: created.body.id }),
       await former(`DELETE /cluster/nodes/${encodeURIComponent(name)}`),
-      await asking(node, token, 'ask')('POST /consumers', { username: 'old' }),
+      await adminClientOf(node, token, 'ask')('POST /consumers', { username: 'old' }),
     ]
     expect(statusesOf(answers)).to.deep.equal(Array(7).fill(401))
     expect(await count()).to.equal(before)
@@ -292,7 +294,7 @@ describe('a user on one node', () => {
   it('cannot have a token of the settings, which would outlast its removal', async () => {
     const user_token = 'a-token-that-the-settings-have-too'
     const node = await group.start({ ...withUsers, admin_api_tokens: [`ci:${user_token}`] })
-    const { status, body } = await asking(node, emergencyToken)('POST /rbac/users', {
+    const { status, body } = await adminClientOf(node, emergencyToken)('POST /rbac/users', {
       name: 'ci',
       user_token,
     })
@@ -307,11 +309,11 @@ describe('a user on one node', () => {
     const cluster = { on_stale: 'refuse', max_staleness: '3s' }
     const node = await NodeProcess.start({ ...group.database, port: wire.port }, { ...withUsers, cluster })
     group.nodes.push(node)
-    const user = asking(node, await addUser(node, 'oncall', 'admin'))
+    const user = adminClientOf(node, await addUser(node, 'oncall', 'admin'))
     await wire.stop()
     await eventually(async () => expect((await user('GET /status')).status).to.equal(503))
     expect(
-      statusesOf([await user('GET /health'), await asking(node, emergencyToken)('GET /status')]),
+      statusesOf([await user('GET /health'), await adminClientOf(node, emergencyToken)('GET /status')]),
     ).to.deep.equal([200, 200])
   })
 
@@ -326,6 +328,6 @@ describe('a user on one node', () => {
     await eventually(async () =>
       expect((await node.askGateway('GET', '/', undefined, headers)).status).to.equal(401),
     )
-    expect((await asking(node, emergencyToken)('GET /rbac/users')).status).to.equal(404)
+    expect((await adminClientOf(node, emergencyToken)('GET /rbac/users')).status).to.equal(404)
   })
 })

@@ -6,7 +6,7 @@ import { EventClient } from '../../../support/admin/event-client.ts'
 import {
   type Ask,
   addUser,
-  asking,
+  adminClientOf,
   emergencyToken,
   filesOf,
   tokenHeader,
@@ -67,7 +67,7 @@ describe('the roles of users', () => {
   let root: Ask
   let portal: Ask
   const tokens = new Map<Role, string>()
-  const as = (role: Role, api?: 'ask' | 'askGateway') => asking(node, tokens.get(role) as string, api)
+  const as = (role: Role, api?: 'ask' | 'askGateway') => adminClientOf(node, tokens.get(role) as string, api)
   const head = async () => (await root('GET /cluster/events?size=0')).body.head
   const userNames = async () =>
     (await root('GET /rbac/users')).body.data.map(({ name }: JsonObject) => name).sort()
@@ -76,9 +76,9 @@ describe('the roles of users', () => {
     group = await NodeGroup.make()
     const custom_plugins = [fileURLToPath(new URL('../../../support/plugins/guest-book.ts', import.meta.url))]
     node = await group.start({ ...withUsers, custom_plugins })
-    root = asking(node, emergencyToken)
+    root = adminClientOf(node, emergencyToken)
     expect((await root('POST /config/apply', filesOf(markedFile()))).body.errors).to.deep.equal([])
-    await addMarkedRows(root, asking(node, emergencyToken, 'ask'))
+    await addMarkedRows(root, adminClientOf(node, emergencyToken, 'ask'))
     for (const role of roles) tokens.set(role, await addUser(node, `a-${role}`, role, { comment: 'on-call' }))
     portal = as('consumer-admin')
   })
@@ -89,7 +89,7 @@ describe('the roles of users', () => {
     ['ask', '0.8'],
   ] as const) {
     it(`admit each operation of Kong ${version}'s Admin API as the table says`, async () => {
-      const { paths } = (await asking(node, emergencyToken, api)('GET /openapi.json')).body
+      const { paths } = (await adminClientOf(node, emergencyToken, api)('GET /openapi.json')).body
       const wrong: string[] = []
       for (const [pattern, item] of Object.entries<JsonObject>(paths)) {
         for (const method of Object.keys(item)) {
@@ -217,8 +217,8 @@ describe('the roles of users', () => {
   })
 
   it('name the user in the history, and undo by the bare name', async () => {
-    const ci = asking(node, await addUser(node, 'ci', 'admin'))
-    const lucia = asking(node, await addUser(node, 'lucia', 'admin'))
+    const ci = adminClientOf(node, await addUser(node, 'ci', 'admin'))
+    const lucia = adminClientOf(node, await addUser(node, 'lucia', 'admin'))
     const since = await head()
     const undo = { actor: 'ci', since, allow_opening: true }
     await lucia('POST /consumers', { username: 'of-lucia' })
@@ -232,7 +232,7 @@ describe('the roles of users', () => {
   })
 
   it('bring no user back by an undo', async () => {
-    const gone = asking(node, await addUser(node, 'gone', 'admin'))
+    const gone = adminClientOf(node, await addUser(node, 'gone', 'admin'))
     await root('POST /consumers', { username: 'before' })
     const position = Number((await root('DELETE /rbac/users/gone')).headers.get('x-troop-position'))
     const alone = await root('POST /config/undo', { position, allow_opening: true })
@@ -249,11 +249,11 @@ describe('the roles of users', () => {
     const auditor = await addUser(node, 'auditor', 'read-only')
     const exporter = await addUser(node, 'exporter', 'admin')
     for (let i = 0; i < 3; i++) {
-      await asking(node, auditor)('DELETE /key-auths/a-key-in-the-path')
-      await asking(node, auditor)('GET /config')
-      await asking(node, exporter)('GET /config')
+      await adminClientOf(node, auditor)('DELETE /key-auths/a-key-in-the-path')
+      await adminClientOf(node, auditor)('GET /config')
+      await adminClientOf(node, exporter)('GET /config')
     }
-    await asking(node, exporter)('GET /rbac/users')
+    await adminClientOf(node, exporter)('GET /rbac/users')
     await node.logged(/user:exporter.*request refused/, from)
     const lines = node.output.slice(from).split('\n')
     const count = (pattern: RegExp) => lines.filter((line) => pattern.test(line)).length

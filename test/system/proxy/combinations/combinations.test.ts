@@ -8,11 +8,11 @@ import { expect } from 'chai'
 import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
 import { seededRandom } from '../../../simulation/chance.ts'
 import { testDatabase } from '../../../support/datastore/postgres.ts'
-import { type Issued, Issuing } from '../../../support/network/issuing.ts'
+import { type Issued, OpensslIssuer } from '../../../support/network/issuing.ts'
 import { NodeProcess } from '../../../support/node/node-process.ts'
 import { checkOutRelease } from '../../../support/node/released-checkout.ts'
 import { isolateAws } from '../../../support/plugins/aws-environment.ts'
-import { people } from '../../../support/plugins/guard-samples.ts'
+import { people } from '../../../support/plugins/security-plugin-samples.ts'
 import { Client } from './client.ts'
 import { startGuardServers, writeCustomGuards } from './custom-guards.ts'
 import { missingReferences } from './missing-references.ts'
@@ -52,7 +52,7 @@ describe('combinations of plugins', () => {
     }
     node = await NodeProcess.start(database, settings, release ? { checkout: release.dir } : {})
     resources.defer(() => node.remove())
-    const issuing = resources.adopt(new Issuing(), (made) => made.stop())
+    const issuing = resources.adopt(new OpensslIssuer(), (made) => made.stop())
     authority = issuing.authority('callers')
     const issue = (name: string) => issuing.issue(`/CN=${name}`, { by: authority })
     client = resources.adopt(new Client(node, { ann: issue('ann'), bob: issue('bob') }), (made) =>

@@ -3,7 +3,7 @@ import type { JsonObject } from '../../../../src/base/json.ts'
 import type { Random } from '../../../../src/base/random.ts'
 import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
 import { pick } from '../../../simulation/chance.ts'
-import { authorityId, people } from '../../../support/plugins/guard-samples.ts'
+import { authorityId, people } from '../../../support/plugins/security-plugin-samples.ts'
 import type { Sample } from './samples.ts'
 
 const scopes = ['global', 'service', 'route', 'consumer', 'group'] as const

@@ -5,8 +5,8 @@ import { type AddressInfo, createServer, type Server } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { UdpSink } from '../../../support/network/udp-sink.ts'
-import { answerBinds } from '../../../support/plugins/guard-samples.ts'
 import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
+import { respondToBinds } from '../../../support/plugins/security-plugin-samples.ts'
 
 export interface Arrival {
   /** `model` is that of an AI transformer, and `authorizer` that of forward-auth. */
@@ -30,7 +30,7 @@ export class Servers {
   readonly issuer = new ScriptedIssuer()
   readonly udp = new UdpSink()
   readonly http = new Upstream()
-  readonly #directory = createServer(answerBinds)
+  readonly #directory = createServer(respondToBinds)
   readonly #tcp = createServer((socket) => socket.on('error', () => socket.destroy()).resume())
   /** The body with which services, functions and providers respond. */
   result: Buffer = jsonResult

@@ -9,7 +9,7 @@ import { Exposition } from '../../../support/node/exposition.ts'
 import { NodeProcess } from '../../../support/node/node-process.ts'
 import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
 import { beginHttp2 } from '../../../support/proxy/http2-client.ts'
-import { answeredTo, begin, type RawResponse } from '../../../support/proxy/raw-http.ts'
+import { begin, type RawResponse, readFullResponse } from '../../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../../support/wait.ts'
 import { fileOf } from './configuration.ts'
 import { bodyOf, type Call, drawScenario, type Scenario, scopeFor } from './scenario.ts'
@@ -109,7 +109,7 @@ describe('generated traffic', () => {
     if (!scenario.changesBodies) services.gate = until(() => scenario.calls.every(isThrough))
     const seen = scenario.calls.map(async (call) => {
       const exchange = send(scenario, call)
-      const outcome = answeredTo(exchange)
+      const outcome = readFullResponse(exchange)
         .then(outcomeOf, () => 'failed')
         .finally(() => ended.add(call))
       if (call.ending !== 'hangs') return outcome

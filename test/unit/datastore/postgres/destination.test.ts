@@ -6,7 +6,7 @@ import { expect } from 'chai'
 import pg from 'pg'
 import { listCandidates, primaryOf, replicaOf } from '../../../../src/datastore/postgres/destination.ts'
 import { hideVariables } from '../../../../src/datastore/postgres/session.ts'
-import { plainDatabase } from '../../../support/unguarded.ts'
+import { plainDatabase } from '../../../support/permissive-options.ts'
 
 describe('the routes to a server', () => {
   const settings = { ...plainDatabase, host: 'primary', port: 5432, user: 'troop', database: 'troop' }

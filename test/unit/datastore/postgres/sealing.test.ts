@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { Keyring, keyIdOf } from '../../../../src/base/keyring.ts'
 import { requireKey, Sealing } from '../../../../src/datastore/postgres/sealing.ts'
 import { testKey } from '../../../support/node/keyring.ts'
-import { noKeys } from '../../../support/unguarded.ts'
+import { noKeys } from '../../../support/permissive-options.ts'
 
 describe('the sealing of an activation', () => {
   const [own, other] = [testKey('own'), testKey('other')]

@@ -1,14 +1,14 @@
 import { expect } from 'chai'
 import { View } from '../../../../src/limits/concurrency/view.ts'
 import { pick, seededRandom, whole } from '../../../simulation/chance.ts'
-import { PermitNetwork, type TestClaim } from '../../../support/limits/permit-network.ts'
+import { PermitNetwork, type TestSlotRequest } from '../../../support/limits/permit-network.ts'
 import { itHolds } from '../../../support/property.ts'
 
 const names = ['a', 'b', 'c']
 const keys = Array.from({ length: 3000 }, (_, i) => `key ${i}`)
 const keyOwnedBy = (owner: string, members = names) =>
   keys.find((key) => new View(owner, members).ownerOf(key) === owner) as string
-const statuses = (claims: readonly TestClaim[]) => claims.map(({ status }) => status)
+const statuses = (claims: readonly TestSlotRequest[]) => claims.map(({ status }) => status)
 
 describe('the view of places', () => {
   it('spreads keys evenly, and moves only the keys of a member that goes', () => {
@@ -32,7 +32,7 @@ describe('the places of a cluster', () => {
   beforeEach(() => {
     network = new PermitNetwork(names)
   })
-  const claim = (node: string, ask: Partial<TestClaim> = {}) => {
+  const claim = (node: string, ask: Partial<TestSlotRequest> = {}) => {
     const made = network.claim(node, { key, ...ask })
     network.deliverAll()
     return made
@@ -49,7 +49,7 @@ describe('the places of a cluster', () => {
 
   it('go to the queue in the order of arrival, past claims that were withdrawn or expired', () => {
     const claims = [...'bcabcb'].map((node) => claim(node, { burst: 4 }))
-    const [held, withdrawn, expired] = claims as [TestClaim, TestClaim, TestClaim]
+    const [held, withdrawn, expired] = claims as [TestSlotRequest, TestSlotRequest, TestSlotRequest]
     network.release(withdrawn)
     network.node('a').expire(expired.id)
     network.release(held)
@@ -76,7 +76,7 @@ describe('the places of a cluster', () => {
 
   it('do not go to the queue beyond a lowered limit', () => {
     const claims = [2, 2, 2, 1].map((conn) => claim('b', { conn, burst: 2 }))
-    network.release(claims[0] as TestClaim)
+    network.release(claims[0] as TestSlotRequest)
     network.deliverAll()
     expect(statuses(claims)).deep.equal(['released', 'granted', 'waiting', 'waiting'])
   })
@@ -145,7 +145,7 @@ describe('the places of a cluster', () => {
 
     network.connect('a', 'b')
     expect(claim('c', { conn: 9 }).status).equal('full')
-    network.release(claims[0] as TestClaim)
+    network.release(claims[0] as TestSlotRequest)
     network.deliverAll()
     expect(claim('c', { conn: 9 }).status).equal('granted')
   })

@@ -4,7 +4,7 @@ import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import { LocalCounters, localCountersBuffer } from '../../../../src/limits/counters/local-counters.ts'
 import type { Ask, Tally } from '../../../../src/plugins/api/host.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { askFor, countingSuite } from '../../../support/limits/counting-suite.ts'
+import { countingSuite, countRequestFor } from '../../../support/limits/counting-suite.ts'
 import { collect } from '../../../support/proxy/gateway.ts'
 
 describe('local counters', () => {
@@ -32,7 +32,7 @@ describe('local counters', () => {
   it('restart at each window of every period', () => {
     const counters = countersOf(localCountersBuffer(1000))
     for (const period of ['second', 'minute', 'hour', 'day', 'month', 'year'] as const) {
-      const ask = askFor({ [period]: 1 }, { identifier: period })
+      const ask = countRequestFor({ [period]: 1 }, { identifier: period })
       expect(take(counters, ask).counted, period).equal(true)
       clock.advance(windowEndsAt(period, clock.now()) - clock.now() - 1)
       expect(take(counters, ask).counted, period).equal(false)
@@ -43,7 +43,7 @@ describe('local counters', () => {
 
   it('restart if the clock is set back', () => {
     const counters = countersOf(localCountersBuffer(1000))
-    const ask = askFor({ minute: 1 })
+    const ask = countRequestFor({ minute: 1 })
     expect(take(counters, ask).counted).equal(true)
     clock.advance(-3_600_000)
     expect(take(counters, ask).counted).equal(true)
@@ -53,23 +53,23 @@ describe('local counters', () => {
   it('are shared by threads with the same memory', () => {
     const buffer = localCountersBuffer(1000)
     const [one, other] = [countersOf(buffer), countersOf(buffer)]
-    expect(take(one, askFor({ year: 1 })).counted).equal(true)
-    expect(take(other, askFor({ year: 1 })).counted).equal(false)
+    expect(take(one, countRequestFor({ year: 1 })).counted).equal(true)
+    expect(take(other, countRequestFor({ year: 1 })).counted).equal(false)
   })
 
   describe('with too many clients', () => {
     const flood = (counters: LocalCounters, from: number, to: number, limits = { year: 100 }) => {
-      for (let i = from; i < to; i++) take(counters, askFor(limits, { identifier: `caller-${i}` }))
+      for (let i = from; i < to; i++) take(counters, countRequestFor(limits, { identifier: `caller-${i}` }))
     }
 
     it('use constant memory, and keep clients near their limit @slow', () => {
       const buffer = localCountersBuffer(1000)
       const counters = countersOf(buffer)
       const { byteLength } = buffer
-      for (let i = 0; i < 99; i++) take(counters, askFor({ year: 100 }))
+      for (let i = 0; i < 99; i++) take(counters, countRequestFor({ year: 100 }))
       flood(counters, 0, 50_000)
-      expect(take(counters, askFor({ year: 100 })).used.year).equal(100)
-      expect(take(counters, askFor({ year: 100 })).counted).equal(false)
+      expect(take(counters, countRequestFor({ year: 100 })).used.year).equal(100)
+      expect(take(counters, countRequestFor({ year: 100 })).counted).equal(false)
       expect(buffer.byteLength).equal(byteLength).and.lessThan(130_000)
     })
 
@@ -77,7 +77,7 @@ describe('local counters', () => {
       const counters = countersOf(localCountersBuffer(8))
       for (let i = 0; i < 8; i++) flood(counters, 0, i + 1)
       const used = (i: number) =>
-        take(counters, askFor({ year: 100 }, { identifier: `caller-${i}` })).used.year
+        take(counters, countRequestFor({ year: 100 }, { identifier: `caller-${i}` })).used.year
       flood(counters, 8, 9)
       expect(used(0)).equal(9)
       expect(lines.map(({ sentence }) => sentence)).deep.equal([

@@ -6,9 +6,9 @@ import type { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster
 import { withKnownCounts } from '../../../../src/plugins/kit/limits/known-counting.ts'
 import {
   CountingCluster,
-  chanceFrom,
   type Fault,
   type Path,
+  seededFractions,
 } from '../../../support/limits/counting-cluster.ts'
 import { itHolds } from '../../../support/property.ts'
 
@@ -101,7 +101,7 @@ function limiterOf(host: NodeHost, kind: Kind) {
 
 /** Compares each burst with one count per period, which only a reset lowers. */
 async function expectExact({ kind, path, nodes, workers, steps, seed, ...first }: Run) {
-  const chance = chanceFrom(seed)
+  const chance = seededFractions(seed)
   const faults: Fault[] = []
   const cluster = new CountingCluster(startsAt, faults, chance)
   const hosts = Array.from({ length: nodes }, () => cluster.addNode(path, workers)).flat()

@@ -8,9 +8,9 @@ import { rateLimitingAdvanced } from '../../../../src/plugins/shipped/rate-limit
 import { responseRatelimiting } from '../../../../src/plugins/shipped/response-ratelimiting/response-ratelimiting.ts'
 import {
   CountingCluster,
-  chanceFrom,
   type Fault,
   type Path,
+  seededFractions,
 } from '../../../support/limits/counting-cluster.ts'
 import { itHolds } from '../../../support/property.ts'
 
@@ -111,7 +111,7 @@ function withinLimit(scenario: Scenario): number[] {
 /** Sends one client's requests to random workers, and returns once all faults are long over. */
 async function play(scenario: Scenario, times: readonly number[]) {
   const { kind, paths, workers, syncRate, isTolerant } = scenario
-  const chance = chanceFrom(scenario.seed)
+  const chance = seededFractions(scenario.seed)
   const cluster = new CountingCluster(startsAt - 1, scenario.faults, chance)
   const { clock } = cluster
   const { plugin, config: limits } = limiters[kind]

@@ -6,7 +6,7 @@ import {
   findUnusableSetting,
 } from '../../../../src/model/secrets/unusable-secrets.ts'
 import { readReference } from '../../../../src/model/secrets/vault-values.ts'
-import { anyVariable } from '../../../support/unguarded.ts'
+import { anyVariable } from '../../../support/permissive-options.ts'
 
 const known = '{vault://env/known}'
 const takesNone = 'cannot be a vault reference: provide the secret itself'

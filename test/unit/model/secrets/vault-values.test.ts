@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import { list, record, text } from '../../../../src/model/fields.ts'
 import { readReference, withVaultValues } from '../../../../src/model/secrets/vault-values.ts'
-import { anyVariable } from '../../../support/unguarded.ts'
+import { anyVariable } from '../../../support/permissive-options.ts'
 
 const environment = { MY_KEY: 'k', APP_MY_KEY: 'of app', PAIR: '{"cert":"c","port":1}', LIST: '[]' }
 const vaults: Readonly<Record<string, Row>> = {

@@ -9,7 +9,7 @@ import { type Loss, LostChanges } from '../../../../src/node/agent/lost-changes.
 import { LostChangesFiles } from '../../../../src/node/agent/lost-changes-files.ts'
 import { workingDirAt } from '../../../../src/node/host/working-dir.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { noKeys } from '../../../support/unguarded.ts'
+import { noKeys } from '../../../support/permissive-options.ts'
 
 const stampAt = (position: number) => ({ position, digest: `old ${position}` })
 const transactionAt = (position: number, entity = 'keyauth_credentials') => {

@@ -3,7 +3,7 @@ import type { Row } from '../../../../src/base/json.ts'
 import type { Patch } from '../../../../src/catalog/projected-tables.ts'
 import { UpstreamFeed } from '../../../../src/node/agent/upstream-feed.ts'
 import { certificate } from '../../../support/network/certificate.ts'
-import { anyVariable } from '../../../support/unguarded.ts'
+import { anyVariable } from '../../../support/permissive-options.ts'
 
 describe('UpstreamFeed', () => {
   /** Rows by table. */

@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { ReceiptFile } from '../../../../src/catalog/local-copy/receipt-file.ts'
 import { ClusterMarkerFile } from '../../../../src/node/host/cluster-marker-file.ts'
 import { type WorkingDir, workingDirAt } from '../../../../src/node/host/working-dir.ts'
-import { noKeys } from '../../../support/unguarded.ts'
+import { noKeys } from '../../../support/permissive-options.ts'
 
 const production = 'postgres host=db port=5432 database=troop user=app schema=gateway'
 const node = `${hostname()}_10.0.0.1:7946_0123456789abcdef0123456789abcdef`

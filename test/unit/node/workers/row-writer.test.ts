@@ -12,7 +12,7 @@ import { rowWriter } from '../../../../src/node/workers/row-writer.ts'
 import type { Writer } from '../../../../src/plugins/api/host.ts'
 import { MemoryStore } from '../../../../src/testing/memory-store.ts'
 import { insertRow } from '../../../support/datastore/single-writes.ts'
-import { noKeys } from '../../../support/unguarded.ts'
+import { noKeys } from '../../../support/permissive-options.ts'
 
 const code = defineEntity({
   name: 'codes',

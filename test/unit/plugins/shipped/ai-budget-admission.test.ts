@@ -6,9 +6,9 @@ import { Reservation } from '../../../../src/plugins/shipped/ai-budget/reservati
 import { WaitingRequests } from '../../../../src/plugins/shipped/ai-budget/waiting-requests.ts'
 import {
   CountingCluster,
-  chanceFrom,
   type Fault,
   type Path,
+  seededFractions,
 } from '../../../support/limits/counting-cluster.ts'
 
 const seeds = Array.from({ length: Number(process.env.TEST_SEEDS ?? 4) }, (_, i) => i + 1)
@@ -18,7 +18,7 @@ const paths: Path[] = ['postgres', 'redis', 'data plane']
 const windowEndsAt = 90_000
 
 function simulate(seed: number, startsAt: number, settings: object, faults: Fault[] = [], syncMs?: number) {
-  const chance = chanceFrom(seed * 7919)
+  const chance = seededFractions(seed * 7919)
   const cluster = new CountingCluster(startsAt, faults, chance)
   const { clock } = cluster
   const config = { policy: 'cluster', sync_rate: -1, fault_tolerant: true, redis: {}, ...settings } as never

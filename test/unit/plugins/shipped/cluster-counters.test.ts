@@ -7,7 +7,7 @@ import type { CountOutcome, CountRequest, CountResult } from '../../../../src/pl
 import { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster-counters.ts'
 import { pendingCountersMax } from '../../../../src/plugins/kit/limits/pending-counts.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { askFor } from '../../../support/limits/counting-suite.ts'
+import { countRequestFor } from '../../../support/limits/counting-suite.ts'
 import { collect } from '../../../support/proxy/gateway.ts'
 
 /** A datastore with one counter and windows of a minute. It responds on request. */
@@ -67,7 +67,7 @@ describe('cluster counters', () => {
     counters = new ClusterCounters({ count: datastore.count, clock, pluginCounters, logger: collect(lines) })
   })
 
-  const take = (minute: number, more = {}) => counters.take(askFor({ minute }, more))
+  const take = (minute: number, more = {}) => counters.take(countRequestFor({ minute }, more))
   const ahead = (minute: number) => take(minute, { ahead: true })
   const sizes = () =>
     datastore.batches.map((asks) => asks.map(({ wanted, forced }) => [wanted, forced] as const))
@@ -141,10 +141,10 @@ describe('cluster counters', () => {
   })
 
   it('send debts again each second, but not after a lost reply', async () => {
-    counters.add(askFor({ minute: 30 }), 3)
+    counters.add(countRequestFor({ minute: 30 }), 3)
     await settled()
     await datastore.fail()
-    counters.add(askFor({ minute: 30 }), 1)
+    counters.add(countRequestFor({ minute: 30 }), 1)
     clock.advance(1000)
     await datastore.fail(false)
     clock.advance(1000)
@@ -152,7 +152,7 @@ describe('cluster counters', () => {
   })
 
   it('send debts ever more rarely to a failing store that gets no calls, until one comes', async () => {
-    const ask = askFor({ year: 30 })
+    const ask = countRequestFor({ year: 30 })
     counters.add(ask, 3)
     await settled()
     for (let second = 0; second < 1000; second++) {
@@ -168,7 +168,7 @@ describe('cluster counters', () => {
 
   it('keep one debt for each window that a limit still reads, however long an outage lasts', async () => {
     for (let second = 0; second < 150; second++) {
-      counters.add(askFor({ second: 5, minute: 300 }), 1)
+      counters.add(countRequestFor({ second: 5, minute: 300 }), 1)
       await settled()
       await datastore.fail()
       clock.advance(second < 149 ? 1000 : 0)
@@ -186,11 +186,11 @@ describe('cluster counters', () => {
   })
 
   it('report the requests of callers whose debts find no room', async () => {
-    counters.add(askFor({ minute: 30 }), 1)
+    counters.add(countRequestFor({ minute: 30 }), 1)
     await settled()
     await datastore.fail()
     for (let i = 0; i < pendingCountersMax + 1; i++)
-      counters.add(askFor({ minute: 30 }, { identifier: `caller-${i}` }), 1)
+      counters.add(countRequestFor({ minute: 30 }, { identifier: `caller-${i}` }), 1)
     expect(pluginCounters.get('uncountedRequests')).equal(1 + 2)
   })
 

@@ -8,15 +8,15 @@ import { mtlsAuth } from '../../../../src/plugins/shipped/mtls-auth/mtls-auth.ts
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import {
   alternativeNames,
-  type Built,
+  type BuiltCertificate,
   buildAuthority,
   buildCertificate,
-  buildList,
-  buildResponse,
+  buildCrl,
+  buildOcspResponse,
   builtAtMs,
-  listsAt,
-  respondersAt,
-  statement,
+  crlDistributionPoints,
+  ocspResponders,
+  singleResponse,
 } from '../../../support/network/built-certificates.ts'
 import { requestWith, SocketlessPlugin } from '../../../support/plugins/socketless-plugin.ts'
 
@@ -24,7 +24,7 @@ const missing = '401 No required TLS certificate was sent'
 const failed = '401 TLS certificate failed verification'
 const [rootId, otherId] = ['00000000-0000-4000-8000-000000000001', '00000000-0000-4000-8000-000000000002']
 
-function connectionOf(...presented: Built[]) {
+function connectionOf(...presented: BuiltCertificate[]) {
   const linked = presented.reduceRight<object | undefined>(
     (issuerCertificate, { certificate: { raw } }) => ({ raw, issuerCertificate }),
     undefined,
@@ -36,8 +36,8 @@ const requestOn = (connection: object, more = {}, fields: string[] = []) =>
   requestWith(fields, more, { connection, encrypted: true })
 
 describe('the access phase of mtls-auth', () => {
-  let root: Built
-  let alice: Built
+  let root: BuiltCertificate
+  let alice: BuiltCertificate
   let plugin: SocketlessPlugin
   let authorities: Map<string, Row>
   let aliceId: string
@@ -56,15 +56,15 @@ describe('the access phase of mtls-auth', () => {
   })
   afterEach(() => plugin.stop())
 
-  const trust = (id: string, { certificate }: Built) =>
+  const trust = (id: string, { certificate }: BuiltCertificate) =>
     authorities.set(id, { id, cert: certificate.toString() })
   const issue = (subject: string, ...extensions: Buffer[]) =>
     buildCertificate(subject, { by: root, extensions })
   const configure = (config: JsonObject = {}) =>
     plugin.configure({ ca_certificates: [rootId, otherId], revocation_check_mode: 'SKIP', ...config })
-  const send = (client: Built) => plugin.outcomeOf(requestOn(connectionOf(client)))
+  const send = (client: BuiltCertificate) => plugin.outcomeOf(requestOn(connectionOf(client)))
 
-  async function passed(client: Built, more = {}) {
+  async function passed(client: BuiltCertificate, more = {}) {
     const request = requestOn(connectionOf(client), more)
     expect(await plugin.outcomeOf(request)).not.match(/^\d/)
     return request
@@ -219,7 +219,7 @@ describe('the access phase of mtls-auth', () => {
       issuer = await new Upstream().start()
       issuer.answer = ({ method, url = '', headers }, response) => {
         calls.push([method, url, headers['content-type']].join(' ').trim())
-        response.writeHead(bodies[url] ? 200 : 404).end(bodies[url] ?? buildList(root))
+        response.writeHead(bodies[url] ? 200 : 404).end(bodies[url] ?? buildCrl(root))
       }
     })
     after(() => issuer.stop())
@@ -234,10 +234,10 @@ describe('the access phase of mtls-auth', () => {
       const other = `${url.replace('http', 'ldap')}/http:`
       const client = issue(
         'CN=alice',
-        respondersAt(other, `${url}/a`),
-        listsAt(other, `${url}/b`, `${url.toUpperCase()}/c`, `${url}/d`),
+        ocspResponders(other, `${url}/a`),
+        crlDistributionPoints(other, `${url}/b`, `${url.toUpperCase()}/c`, `${url}/d`),
       )
-      bodies['/c'] = buildList(root, { revoked: [client] })
+      bodies['/c'] = buildCrl(root, { revoked: [client] })
       expect(await send(client)).equal(failed)
       expect(calls).deep.equal(['POST /a application/ocsp-request', 'GET /b', 'GET /c'])
       plugin.clock.advance(10_000)
@@ -249,10 +249,10 @@ describe('the access phase of mtls-auth', () => {
     })
 
     it('shares one OCSP request between connections, and keeps the status for cert_cache_ttl', async () => {
-      const client = issue('CN=alice', respondersAt(`${issuer.url}/a`))
-      bodies['/a'] = buildResponse(root, [statement(client, root, 'good')])
+      const client = issue('CN=alice', ocspResponders(`${issuer.url}/a`))
+      bodies['/a'] = buildOcspResponse(root, [singleResponse(client, root, 'good')])
       expect(await Promise.all([send(client), send(client)])).deep.equal(['alice', 'alice'])
-      bodies['/a'] = buildResponse(root, [statement(client, root, 'revoked')])
+      bodies['/a'] = buildOcspResponse(root, [singleResponse(client, root, 'revoked')])
       plugin.clock.advance(59_999)
       expect([await send(client), calls.length]).deep.equal(['alice', 1])
       plugin.clock.advance(1)
@@ -260,10 +260,10 @@ describe('the access phase of mtls-auth', () => {
     })
 
     it('downloads each list once for all certificates, also if that fails', async () => {
-      bodies['/a'] = buildList(root)
+      bodies['/a'] = buildCrl(root)
       const outcomes = []
       for (const path of ['/a', '/b', '/a', '/b'])
-        outcomes.push(await send(issue('CN=alice', listsAt(issuer.url + path))))
+        outcomes.push(await send(issue('CN=alice', crlDistributionPoints(issuer.url + path))))
       expect([outcomes, calls]).deep.equal([
         ['alice', failed, 'alice', failed],
         ['GET /a', 'GET /b'],
@@ -272,9 +272,9 @@ describe('the access phase of mtls-auth', () => {
 
     it('lets a good certificate pass an outage with IGNORE_CA_ERROR, and one whose revocation is lifted', async () => {
       await configure({ revocation_check_mode: 'IGNORE_CA_ERROR', cert_cache_ttl: 0 })
-      const client = issue('CN=alice', listsAt(`${issuer.url}/a`))
+      const client = issue('CN=alice', crlDistributionPoints(`${issuer.url}/a`))
       const outcomes = []
-      for (const list of [buildList(root, { revoked: [client] }), buildList(root), undefined]) {
+      for (const list of [buildCrl(root, { revoked: [client] }), buildCrl(root), undefined]) {
         bodies = list ? { '/a': list } : {}
         outcomes.push(await send(client))
       }

@@ -8,12 +8,12 @@ import { meetsPolicies } from '../../../../src/plugins/shipped/mtls-auth/policie
 import { isListed, readRevocationList } from '../../../../src/plugins/shipped/mtls-auth/revocation-list.ts'
 import {
   alternativeNames,
-  type Built,
+  type BuiltCertificate,
   buildAuthority,
   buildCertificate,
-  buildList,
+  buildCrl,
   builtAtMs,
-  distinguished,
+  distinguishedName,
   extendedUsage,
   extension,
   generalName,
@@ -25,12 +25,17 @@ const subtrees = (kind: number, ...names: string[]) =>
   sequence(element(kind, ...names.map((name) => sequence(generalName(name)))))
 
 describe('the chain of a client certificate', () => {
-  let root: Built
+  let root: BuiltCertificate
   before(() => {
     root = buildAuthority('CN=root')
   })
 
-  function verdictOf(own: Built, others: Built[] = [], trusted = root, nowMs = builtAtMs): string {
+  function verdictOf(
+    own: BuiltCertificate,
+    others: BuiltCertificate[] = [],
+    trusted = root,
+    nowMs = builtAtMs,
+  ): string {
     const trust = { authorities: [trusted.certificate], allowsPartial: false }
     try {
       verifyChain(
@@ -44,7 +49,8 @@ describe('the chain of a client certificate', () => {
       return (error as Error).message
     }
   }
-  const below = (by: Built, ...extensions: Buffer[]) => buildCertificate('CN=alice', { by, extensions })
+  const below = (by: BuiltCertificate, ...extensions: Buffer[]) =>
+    buildCertificate('CN=alice', { by, extensions })
   const middle = (...extensions: Buffer[]) => buildAuthority('CN=middle', { by: root, extensions })
 
   it('is valid from notBefore through notAfter', () => {
@@ -66,7 +72,7 @@ describe('the chain of a client certificate', () => {
       for (const algorithm of algorithms) {
         const own = buildCertificate('CN=alice', { by, algorithm })
         expect(verdictOf(own, [], by), algorithm).equal('valid')
-        const list = readRevocationList(buildList(by, { revoked: [own], algorithm }), '', by.certificate)
+        const list = readRevocationList(buildCrl(by, { revoked: [own], algorithm }), '', by.certificate)
         expect(isListed(list, own.certificate, builtAtMs), algorithm).equal(true)
       }
     })
@@ -79,7 +85,7 @@ describe('the chain of a client certificate', () => {
     expect(verdicts).deep.equal(['valid', 'it has a weak signature', 'it has a weak signature'])
     const weak = buildAuthority('CN=middle', { by: root, algorithm: 'ecdsa-sha1' })
     expect(verdictOf(below(weak), [weak])).equal('one of its issuers has a weak signature')
-    const list = buildList(by, { algorithm: 'rsa-sha1' })
+    const list = buildCrl(by, { algorithm: 'rsa-sha1' })
     expect(() => readRevocationList(list, '', by.certificate)).throw('not signed by the issuer')
   })
 
@@ -125,7 +131,7 @@ describe('the chain of a client certificate', () => {
       by: root,
       extensions: [constraints, alternativeNames('DNS:b.test')],
     })
-    const through = (lower: Built) => verdictOf(below(lower), [lower, upper])
+    const through = (lower: BuiltCertificate) => verdictOf(below(lower), [lower, upper])
     expect(through(buildAuthority('CN=b.test', { by: upper }))).equal('valid')
     expect(
       through(buildAuthority('CN=lower', { by: upper, extensions: [alternativeNames('DNS:b.test')] })),
@@ -149,7 +155,7 @@ describe('the chain of a client certificate', () => {
 })
 
 describe('name constraints', () => {
-  let key: Built['key']
+  let key: BuiltCertificate['key']
   before(() => {
     key = buildCertificate('CN=any').key
   })
@@ -248,9 +254,11 @@ describe('name constraints', () => {
     const [inShop, outsideShop] = [subtrees(permitted, 'dir:O=Shop'), subtrees(excluded, 'dir:O=Other')]
     const [printable, teletex, ia5, bmp] = [19, 20, 22, 30]
     for (const tag of [printable, teletex, ia5])
-      expect(meets(inShop, distinguished('O=Shop', tag)), String(tag)).equal(true)
-    expect(meets(subtrees(permitted, 'dir:O=Café'), distinguished('O=CAFÉ', teletex, 'latin1'))).equal(true)
-    expect(meets(outsideShop, distinguished('O=\0S\0h\0o\0p', bmp))).equal(false)
+      expect(meets(inShop, distinguishedName('O=Shop', tag)), String(tag)).equal(true)
+    expect(meets(subtrees(permitted, 'dir:O=Café'), distinguishedName('O=CAFÉ', teletex, 'latin1'))).equal(
+      true,
+    )
+    expect(meets(outsideShop, distinguishedName('O=\0S\0h\0o\0p', bmp))).equal(false)
   })
 
   it('reject all names if a subtree is empty or has a minimum distance (RFC 5280, 4.2.1.10)', () => {
@@ -339,7 +347,7 @@ describe('certificate policies', () => {
   ]
   for (const [title, isMet, ...levels] of cases)
     it(`${isMet ? 'allow' : 'reject'} ${title}`, () => {
-      const chain: Built[] = []
+      const chain: BuiltCertificate[] = []
       for (const extensions of levels) {
         const [by] = chain
         const subject = by && extensions.includes(renewed) ? by.subject : `CN=${chain.length}`

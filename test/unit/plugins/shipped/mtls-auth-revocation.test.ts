@@ -7,24 +7,24 @@ import {
   readRevocationList,
 } from '../../../../src/plugins/shipped/mtls-auth/revocation-list.ts'
 import {
-  type Built,
+  type BuiltCertificate,
   buildAuthority,
   buildCertificate,
-  buildList,
-  buildResponse,
+  buildCrl,
+  buildOcspResponse,
   builtAtMs,
   extendedUsage,
   extension,
   generalName,
   nextUpdate,
   pointName,
-  statement,
+  singleResponse,
 } from '../../../support/network/built-certificates.ts'
 
 describe('revocation of a client certificate', () => {
-  let root: Built
-  let alice: Built
-  let bob: Built
+  let root: BuiltCertificate
+  let alice: BuiltCertificate
+  let bob: BuiltCertificate
   before(() => {
     root = buildAuthority('CN=root')
     alice = buildCertificate('CN=alice', { by: root })
@@ -59,21 +59,21 @@ describe('revocation of a client certificate', () => {
     it('reads both versions, and trusts a list until its next update but a revocation for ever', () => {
       const nextMs = builtAtMs + 1000
       for (const version of [{}, { extensions: [extension('2.5.29.20', integer(1))] }]) {
-        const list = buildList(root, { ...version, nextMs, revoked: [bob] })
+        const list = buildCrl(root, { ...version, nextMs, revoked: [bob] })
         expect([search(list, nextMs), search(list, nextMs + 1)]).deep.equal(['good', 'the list is outdated'])
-        expect(search(buildList(root, { ...version, nextMs, revoked: [bob, alice] }), nextMs + 1)).equal(
+        expect(search(buildCrl(root, { ...version, nextMs, revoked: [bob, alice] }), nextMs + 1)).equal(
           'revoked',
         )
-        expect(search(buildList(root, { ...version, revoked: [alice] }))).equal('revoked')
-        expect(search(buildList(root, version), 2 * builtAtMs)).equal('good')
+        expect(search(buildCrl(root, { ...version, revoked: [alice] }))).equal('revoked')
+        expect(search(buildCrl(root, version), 2 * builtAtMs)).equal('good')
       }
     })
 
     it('reads PEM after explanatory text, but never PEM that is quoted inside DER', () => {
-      const pem = `Issuer: root\n-----BEGIN X509 CRL-----\n${buildList(root).toString('base64')}\n-----END X509 CRL-----\n`
+      const pem = `Issuer: root\n-----BEGIN X509 CRL-----\n${buildCrl(root).toString('base64')}\n-----END X509 CRL-----\n`
       expect(search(Buffer.from(pem))).equal('good')
       expect(
-        search(buildList(root, { revoked: [alice], extensions: [extension('1.2.3', Buffer.from(pem))] })),
+        search(buildCrl(root, { revoked: [alice], extensions: [extension('1.2.3', Buffer.from(pem))] })),
       ).equal('revoked')
     })
 
@@ -89,7 +89,7 @@ describe('revocation of a client certificate', () => {
     ]
     for (const [title, isComplete, scope] of scopes)
       it(`${isComplete ? 'trusts a' : 'trusts no'} list ${title}`, () => {
-        const list = buildList(root, { extensions: [extension('2.5.29.20', integer(2)), scope] })
+        const list = buildCrl(root, { extensions: [extension('2.5.29.20', integer(2)), scope] })
         expect(search(list)).equal(isComplete ? 'good' : 'the list covers only some of the revocations')
       })
   })
@@ -99,7 +99,7 @@ describe('revocation of a client certificate', () => {
       verdictOf(() =>
         isRevokedByResponse(response, [alice.certificate, root.certificate], builtAtMs + afterMs),
       )
-    const respond = (...statements: Buffer[]) => buildResponse(root, statements)
+    const respond = (...statements: Buffer[]) => buildOcspResponse(root, statements)
 
     it("takes the address of the issuer's certificate for no responder", () => {
       const access = (method: number, url: string) =>
@@ -114,17 +114,19 @@ describe('revocation of a client certificate', () => {
     it('reads only the statement with the serial number, name and key of the issuer', () => {
       const issuers = [buildAuthority('CN=root'), buildAuthority('CN=other', { key: root.key })]
       const others = [
-        statement(bob, root, 'good'),
-        ...issuers.map((issuer) => statement(alice, issuer, 'good')),
+        singleResponse(bob, root, 'good'),
+        ...issuers.map((issuer) => singleResponse(alice, issuer, 'good')),
       ]
       expect(read(respond(...others))).include('different certificate')
-      expect(read(respond(...others, statement(alice, root, 'revoked')))).equal('revoked')
+      expect(read(respond(...others, singleResponse(alice, root, 'revoked')))).equal('revoked')
     })
 
     it('takes neither an unknown certificate nor an error for good', () => {
-      expect(read(respond(statement(alice, root, 'unknown')))).include('does not know')
+      expect(read(respond(singleResponse(alice, root, 'unknown')))).include('does not know')
       const tryLater = 3
-      expect(read(buildResponse(root, [statement(alice, root, 'good')], tryLater))).include('rejected')
+      expect(read(buildOcspResponse(root, [singleResponse(alice, root, 'good')], tryLater))).include(
+        'rejected',
+      )
     })
 
     it('trusts a good status until its next update, or else for five minutes', () => {
@@ -134,19 +136,20 @@ describe('revocation of a client certificate', () => {
         [300_000],
         [300_000, extensions],
       ] as const) {
-        const response = respond(statement(alice, root, 'good', ...fields))
+        const response = respond(singleResponse(alice, root, 'good', ...fields))
         expect([read(response, lifeMs), read(response, lifeMs + 1)]).deep.equal([
           'good',
           'the response is outdated',
         ])
       }
-      expect(read(respond(statement(alice, root, 'revoked')), builtAtMs)).equal('revoked')
+      expect(read(respond(singleResponse(alice, root, 'revoked')), builtAtMs)).equal('revoked')
     })
 
     it('trusts a delegate only for OCSP signing, and only while it is valid', () => {
       const delegate = (usage: string) =>
         buildCertificate('CN=ocsp', { by: root, toMs: builtAtMs, extensions: [extendedUsage(usage)] })
-      const signedBy = (signer: Built) => buildResponse(signer, [statement(alice, root, 'good')])
+      const signedBy = (signer: BuiltCertificate) =>
+        buildOcspResponse(signer, [singleResponse(alice, root, 'good')])
       const response = signedBy(delegate('1.3.6.1.5.5.7.3.9'))
       expect(read(response)).equal('good')
       expect(read(response, 1)).include('not signed for the issuer')

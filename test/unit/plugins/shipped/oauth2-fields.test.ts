@@ -10,7 +10,7 @@ import { oauth2 } from '../../../../src/plugins/shipped/oauth2/oauth2.ts'
 import {
   entityNamed,
   fileErrorsOf,
-  maskedTextsOf,
+  maskedStringsOf,
   writeConfig,
   writeRow,
 } from '../../../support/plugins/written-rows.ts'
@@ -38,7 +38,7 @@ describe('the configuration of oauth2', () => {
   })
 
   it('hides only the provision key from readers, which lets callers in', () => {
-    expect(maskedTextsOf(oauth2)).deep.equal(['provision_key'])
+    expect(maskedStringsOf(oauth2)).deep.equal(['provision_key'])
     expect([secretsGrantAccess(plugins, row), declaredRole(plugins.traitsOf?.(row), {})]).deep.equal([
       true,
       'identifies',
@@ -67,7 +67,7 @@ describe('the entities of oauth2', () => {
   })
 
   it('hide secrets, codes and tokens from readers, and nothing else', () => {
-    expect([clients, codes, tokens].map(maskedTextsOf)).deep.equal([
+    expect([clients, codes, tokens].map(maskedStringsOf)).deep.equal([
       ['client_secret'],
       ['code'],
       ['access_token', 'refresh_token'],

@@ -7,7 +7,7 @@ import { openidConnect } from '../../../../src/plugins/shipped/openid-connect/op
 import {
   entityNamed,
   fileErrorsOf,
-  maskedTextsOf,
+  maskedStringsOf,
   type Written,
   writeConfig,
 } from '../../../support/plugins/written-rows.ts'
@@ -175,7 +175,7 @@ describe('the configuration of openid-connect', () => {
   })
 
   it('hides only the credentials of the client and the session secret from readers', () => {
-    expect(maskedTextsOf(openidConnect)).members(['client_id', 'client_secret', 'session_secret'])
+    expect(maskedStringsOf(openidConnect)).members(['client_id', 'client_secret', 'session_secret'])
   })
 
   it('takes the credentials of the client from a vault, and stores its secrets encrypted', () => {
@@ -339,7 +339,7 @@ describe('the configuration of oidc', () => {
     ]))
 
   it('hides only the credentials of the client and the session secret from readers', () => {
-    expect(maskedTextsOf(oidc)).members(['client_id', 'client_secret', 'session_secret'])
+    expect(maskedStringsOf(oidc)).members(['client_id', 'client_secret', 'session_secret'])
   })
 
   it('counts as a guard that finds no consumers', () => {

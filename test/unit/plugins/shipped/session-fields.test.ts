@@ -8,7 +8,7 @@ import { session } from '../../../../src/plugins/shipped/session/session.ts'
 import {
   entityNamed,
   fileErrorsOf,
-  maskedTextsOf,
+  maskedStringsOf,
   writeConfig,
 } from '../../../support/plugins/written-rows.ts'
 
@@ -58,7 +58,7 @@ describe('the configuration of session', () => {
 
   it('hides only the secret from readers, which is enough to pass as any consumer', () => {
     const [plugins, row] = [entityNamed('plugins'), { name: 'session' }]
-    expect(maskedTextsOf(session)).deep.equal(['secret'])
+    expect(maskedStringsOf(session)).deep.equal(['secret'])
     expect([secretsGrantAccess(plugins, row), declaredRole(plugins.traitsOf?.(row), {})]).deep.equal([
       true,
       'finds-consumers',
@@ -70,7 +70,7 @@ describe('a stored session', () => {
   const entity = entityNamed('sessions')
 
   it('hides its id and its data from readers', () => {
-    expect(maskedTextsOf(entity)).members(['session_id', 'data'])
+    expect(maskedStringsOf(entity)).members(['session_id', 'data'])
   })
 
   it('is addressed by session_id, is deleted when it expires, and is no part of the configuration', () => {

@@ -13,9 +13,9 @@ import { PluginChains } from '../../../../src/proxy/pipeline/plugin-chains.ts'
 import { gatewayHeaders } from '../../../../src/proxy/routing/dialect/gateway-headers.ts'
 import { RouteTables } from '../../../../src/proxy/routing/plans/route-tables.ts'
 import { RouteRouting } from '../../../../src/proxy/routing/route-routing.ts'
+import { anyVariable } from '../../../support/permissive-options.ts'
 import { itHolds } from '../../../support/property.ts'
 import { routeId } from '../../../support/proxy/routing.ts'
-import { anyVariable } from '../../../support/unguarded.ts'
 
 describe('RouteRouting', () => {
   it('leaves a request to an API unless the route is more exact, for random pairs', () => {

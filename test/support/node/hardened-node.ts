@@ -1,5 +1,5 @@
-// One node with every guard on, and the servers, files and certificates around it. It is a control plane
-// with a proxy, since only that role has all ports.
+// One node with every security setting enabled, and the servers, files and certificates that it needs. It is
+// a control plane with a proxy, since only that role has all ports.
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -9,13 +9,13 @@ import { expect } from 'chai'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import { asking } from '../admin/users.ts'
+import { adminClientOf } from '../admin/users.ts'
 import { type TestDatabase, testDatabase } from '../datastore/postgres.ts'
-import { type Issued, Issuing } from '../network/issuing.ts'
+import { type Issued, OpensslIssuer } from '../network/issuing.ts'
 import { PostgresFront } from '../network/postgres-front.ts'
 import { nextEvent } from '../wait.ts'
 import { testKey } from './keyring.ts'
-import { type Answer, NodeProcess } from './node-process.ts'
+import { NodeProcess, type TestResponse } from './node-process.ts'
 
 export const tokens = {
   emergency: 'the-token-for-an-emergency',
@@ -28,30 +28,30 @@ export const clusterKey = testKey('guarded cluster').text
 /** An HTTPS server that answers every request with 200. */
 export interface TlsService {
   readonly url: string
-  /** Handshakes that clients have broken off. */
+  /** Handshakes that clients have aborted. */
   refusals: number
   requests: number
 }
 
-export class GuardedNode {
+export class HardenedNode {
   readonly upstream = new Upstream()
-  readonly issuing = new Issuing()
-  /** The node trusts it for upstreams, Postgres and data planes. */
+  readonly issuing = new OpensslIssuer()
+  /** The node trusts this CA for upstreams, Postgres and data planes. */
   readonly authority = this.issuing.authority('authority')
-  /** For 127.0.0.1 and localhost. */
+  /** A CA-signed certificate for 127.0.0.1 and localhost. */
   readonly signed = this.#serverCertificate({ by: this.authority })
-  /** For the same names. */
+  /** A self-signed certificate for the same names. */
   readonly selfSigned = this.#serverCertificate({})
   readonly #resources = new CleanupStack()
   dir!: string
   database!: TestDatabase
-  /** Carries the connections of the node to Postgres. */
+  /** Proxies the connections of the node to Postgres. */
   front!: PostgresFront
   node!: NodeProcess
 
   /**
    * The variables `SHARED_URL` and `PRIVATE_URL` of the node have the URL of `upstream`.
-   * @param guards  the settings that need no file, server or secret
+   * @param guards  the security settings that need no file, server or secret
    */
   async start(guards: JsonObject): Promise<void> {
     const resources = this.#resources
@@ -81,8 +81,8 @@ export class GuardedNode {
   }
 
   /** Sends a request such as `POST /services` with all rights, and expects success. */
-  async write(request: string, body?: JsonObject): Promise<Answer> {
-    const answer = await asking(this.node, tokens.emergency)(request, body)
+  async write(request: string, body?: JsonObject): Promise<TestResponse> {
+    const answer = await adminClientOf(this.node, tokens.emergency)(request, body)
     expect(answer.status, answer.text).to.be.below(300)
     return answer
   }

@@ -1,5 +1,5 @@
 /** Fills a table without events, which would take a minute per million rows. No node may run yet. */
-export async function pastTheLog(
+export async function insertWithoutEvents(
   database: { query(text: string): Promise<unknown> },
   table: string,
   write: () => Promise<unknown>,

@@ -1,15 +1,16 @@
-// Gives a server of this machine a name with two addresses, in this process. The first accepts connections
-// and never answers, as the system of a hanging process does. The second is the server's own, 127.0.0.1.
+// Makes a host name resolve, within this process, to two addresses for a local server. The first accepts
+// connections and never responds, like the host of a hung process. The second is the server's real address,
+// 127.0.0.1.
 import dns from 'node:dns'
 import { syncBuiltinESMExports } from 'node:module'
 import { createServer, type LookupFunction, type Socket } from 'node:net'
 import { nextEvent } from '../wait.ts'
 
-export const twinName = 'twins.test'
+export const twoAddressHostName = 'twins.test'
 
 const addresses = ['127.0.0.2', '127.0.0.1'].map((address) => ({ address, family: 4 }))
 
-export class Twins {
+export class TwoAddressHost {
   readonly port: number
   readonly #first = Promise.withResolvers<void>()
   readonly #second = Promise.withResolvers<never>()
@@ -25,12 +26,12 @@ export class Twins {
     this.#second.promise.catch(() => undefined)
   }
 
-  static async start(port: number): Promise<Twins> {
-    const twins = new Twins(port)
+  static async start(port: number): Promise<TwoAddressHost> {
+    const twins = new TwoAddressHost(port)
     await nextEvent(twins.#server.listen(port, '127.0.0.2'), 'listening')
     const system = dns.lookup as LookupFunction
     const lookup: LookupFunction = (name, options, done) =>
-      name === twinName ? void setImmediate(done, null, addresses) : system(name, options, done)
+      name === twoAddressHostName ? void setImmediate(done, null, addresses) : system(name, options, done)
     Object.assign(dns, { lookup })
     syncBuiltinESMExports()
     return twins
@@ -41,7 +42,7 @@ export class Twins {
     return this.#first.promise
   }
 
-  /** Rejects when it has a second one. */
+  /** Rejects when the hanging address gets a second connection. */
   get hungAgain(): Promise<never> {
     return this.#second.promise
   }

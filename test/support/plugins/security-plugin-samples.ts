@@ -1,5 +1,5 @@
-// For each shipped guard: settings of different strictness, and the requests that it tells apart. The servers
-// that guards ask run on loopback.
+// For each shipped security plugin: configurations of different strictness, and requests that they treat
+// differently. The servers that these plugins call run on loopback.
 import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
@@ -7,7 +7,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { type Element, element, elementsOf, tags, text } from '../../../src/base/net/der.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { basic } from '../model/passwords.ts'
-import { type Issued, Issuing } from '../network/issuing.ts'
+import { type Issued, OpensslIssuer } from '../network/issuing.ts'
 import { routeId as idOf } from '../proxy/routing.ts'
 import { lambdaAt } from './aws-environment.ts'
 import { ScriptedIssuer } from './scripted-issuer.ts'
@@ -21,28 +21,28 @@ export interface Caller {
   readonly certificate?: Issued
 }
 
-export interface GuardSample {
+export interface SecurityPluginSample {
   readonly configs: readonly JsonObject[]
   readonly callers: readonly Caller[]
-  /** The kinds of entities that the guard reads. */
+  /** The kinds of entities that the plugin reads. */
   readonly reads?: readonly string[]
   /** Requests are sent twice, so that the first one uses the limit up. */
   readonly counts?: true
-  /** Multiplies the number of configurations, for a guard that decides by many rows. */
+  /** Multiplies the number of configurations, for a plugin whose decision depends on many rows. */
   readonly effort?: number
 }
 
-/** Each has credentials whose names and secrets are its own name. */
+/** The test users. Each has credentials whose names and secrets equal the username. */
 export const people = ['ann', 'bob']
 export const authorityId = idOf('77')
 export const sessionConfig = { secret: 'a secret of sessions', cookie_secure: false }
 
-export class GuardSamples {
-  readonly #issuing = new Issuing()
+export class SecurityPluginSamples {
+  readonly #issuing = new OpensslIssuer()
   readonly #issuer = new ScriptedIssuer()
   readonly #authorizer = new Upstream()
   readonly #functions = new Upstream()
-  readonly #directory = createServer(answerBinds)
+  readonly #directory = createServer(respondToBinds)
   readonly authorities = ['first', 'second'].map((name) => this.#issuing.authority(name))
 
   async start(): Promise<this> {
@@ -59,8 +59,8 @@ export class GuardSamples {
     await Promise.all([this.#issuer.stop(), this.#authorizer.stop(), this.#functions.stop()])
   }
 
-  /** @param cookies  of a session of each person */
-  byName(nowMs: number, cookies: readonly string[]): Readonly<Record<string, GuardSample>> {
+  /** @param cookies  a session cookie for each user */
+  byName(nowMs: number, cookies: readonly string[]): Readonly<Record<string, SecurityPluginSample>> {
     const bearers = each((sub) => ({ authorization: `Bearer ${this.#issuer.sign({ sub })}` }))
     const openid = { issuer: this.#issuer.url, auth_methods: ['bearer'], audience_required: ['gateway'] }
     const byClaim = { ...openid, consumer_claim: ['sub'] }
@@ -248,7 +248,7 @@ function prompting(content: string): Caller {
   return { headers: { 'content-length': String(body.length) }, body }
 }
 
-function authenticating(headersOf: HeadersOf, kind: string, config: JsonObject = {}): GuardSample {
+function authenticating(headersOf: HeadersOf, kind: string, config: JsonObject = {}): SecurityPluginSample {
   return { configs: [config, { ...config, anonymous: 'guest' }], callers: each(headersOf), reads: [kind] }
 }
 
@@ -257,8 +257,8 @@ function signedWebhook(secret: string, seconds: number): Record<string, string> 
   return { 'webhook-id': '1', 'webhook-timestamp': String(seconds), 'webhook-signature': `v1,${signature}` }
 }
 
-/** Accepts the password of ann alone. */
-export function answerBinds(socket: Socket): void {
+/** Responds to LDAP binds, and accepts only the password of `ann`. */
+export function respondToBinds(socket: Socket): void {
   const [bindRequest, bindResponse, invalidCredentials] = [0x60, 0x61, 49]
   socket.on('error', () => socket.destroy())
   socket.on('data', (bytes: Buffer) => {

@@ -1,8 +1,8 @@
-// The parts of a node have no default for a guard. These are the values for tests that are about something
-// else.
+// The components of a node have no defaults for their security options. These permissive values are for tests
+// that are not about security.
 import { Keyring } from '../../src/base/keyring.ts'
 
-/** Returns a new keyring each time, since one remembers the values that it could not open. */
+/** Returns a new keyring each time, since a keyring remembers the values that it could not decrypt. */
 export function noKeys(): Keyring {
   return new Keyring([])
 }

@@ -1,5 +1,5 @@
-// Data planes as in a DMZ. Each has a network namespace from which it reaches its link and the upstream, but
-// neither Postgres nor another data plane.
+// Remote data planes, as in a DMZ. Each runs in a network namespace from which it reaches its control plane
+// and the upstream, but neither Postgres nor another data plane.
 
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -10,11 +10,11 @@ import { readName, workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { readFiles } from '../model/secret-search.ts'
 import { NodeNetwork } from '../network/node-network.ts'
 import { TcpProxy } from '../network/tcp-proxy.ts'
+import { noKeys } from '../permissive-options.ts'
 import { requireNamespaces } from '../programs/namespaces.ts'
 import { runProgram } from '../programs/run-program.ts'
-import { noKeys } from '../unguarded.ts'
 import { eventually } from '../wait.ts'
-import type { Answer, NodeProcess } from './node-process.ts'
+import type { NodeProcess, TestResponse } from './node-process.ts'
 import { linkAddress, Planes } from './planes.ts'
 
 /** Prints which of the addresses in its arguments accept a connection. */
@@ -28,7 +28,7 @@ const probe = `
     process.exit()
   })`
 
-export class FarPlanes {
+export class RemotePlanes {
   readonly planes: Planes
   readonly network: NodeNetwork
   readonly #upstream: TcpProxy
@@ -40,13 +40,13 @@ export class FarPlanes {
     this.#upstream = upstream
   }
 
-  /** Skips the tests of `context` if this user may not make namespaces. */
-  static async make(context: Mocha.Context, dataPlanesMax: number): Promise<FarPlanes> {
+  /** Skips the tests of `context` if this user may not create namespaces. */
+  static async make(context: Mocha.Context, dataPlanesMax: number): Promise<RemotePlanes> {
     requireNamespaces(context)
     const [planes, network] = await Promise.all([Planes.make(), NodeNetwork.make(dataPlanesMax)])
     await network.separate()
     const upstream = await TcpProxy.to('127.0.0.1', planes.group.upstream.port, network.here)
-    return new FarPlanes(planes, network, upstream)
+    return new RemotePlanes(planes, network, upstream)
   }
 
   /** The upstream, as data planes reach it. */
@@ -55,12 +55,16 @@ export class FarPlanes {
   }
 
   /**
-   * Makes a data plane in the next namespace, without launching it.
-   * @param carrier  a control plane, or a port of 127.0.0.1 that leads to one
+   * Creates a data plane in the next namespace, without launching it.
+   * @param controlPlane  a control plane, or a port of 127.0.0.1 that leads to one
    */
-  async prepareDataPlane(carrier: NodeProcess | number, settings: JsonObject = {}): Promise<NodeProcess> {
+  async prepareDataPlane(
+    controlPlane: NodeProcess | number,
+    settings: JsonObject = {},
+  ): Promise<NodeProcess> {
     const place = this.planes.dataPlanes.length
-    const port = typeof carrier === 'number' ? carrier : Number(linkAddress(carrier).split(':')[1])
+    const port =
+      typeof controlPlane === 'number' ? controlPlane : Number(linkAddress(controlPlane).split(':')[1])
     const wire = await TcpProxy.to('127.0.0.1', port, this.network.here)
     const anyPort = `${this.network.addressOf(place)}:0`
     const node = await this.planes.prepareDataPlane(
@@ -72,18 +76,21 @@ export class FarPlanes {
     return node
   }
 
-  async startDataPlane(carrier: NodeProcess | number, settings: JsonObject = {}): Promise<NodeProcess> {
-    const node = await this.prepareDataPlane(carrier, settings)
+  async startDataPlane(controlPlane: NodeProcess | number, settings: JsonObject = {}): Promise<NodeProcess> {
+    const node = await this.prepareDataPlane(controlPlane, settings)
     await node.launch()
     return node
   }
 
-  /** The way of a data plane's links. */
+  /** Returns the TCP proxy between a data plane and its control plane. */
   wireOf(dataPlane: NodeProcess): TcpProxy {
     return this.#wires.get(dataPlane) as TcpProxy
   }
 
-  /** Closes the link of a data plane, and drops its dials until `mend` of its wire. */
+  /**
+   * Closes the link of a data plane, and drops its connection attempts until `reconnect` is called on its TCP
+   * proxy.
+   */
   async cutOff(dataPlane: NodeProcess): Promise<void> {
     const from = dataPlane.output.length
     this.wireOf(dataPlane).cut()
@@ -91,7 +98,10 @@ export class FarPlanes {
     await dataPlane.logged(/link to the control plane lost/, from)
   }
 
-  /** Connects from each namespace to Postgres, to the other data planes, and as a check to its own link. */
+  /**
+   * Checks the isolation: connects from each namespace to Postgres, to the other data planes, and, as a
+   * positive control, to its own control plane.
+   */
   async expectSeparated(): Promise<void> {
     const { dataPlanes, group } = this.planes
     const postgres = [group.database.host, this.network.here].map((host) => `${host}:${group.database.port}`)
@@ -124,7 +134,7 @@ export async function tracesOf(node: NodeProcess): Promise<Buffer[]> {
   return [...(await readFiles(join(node.dir, 'work'))), Buffer.from(node.output)]
 }
 
-/** Waits until so many nodes answer through `controlPlane`, and have all changes. */
+/** Waits until this number of nodes reply through `controlPlane`, and have all changes. */
 export function untilCurrent(controlPlane: NodeProcess, nodes: number): Promise<void> {
   return eventually(async () => {
     const { body, text } = await controlPlane.askGateway('GET', '/cluster?status=alive')
@@ -133,7 +143,7 @@ export function untilCurrent(controlPlane: NodeProcess, nodes: number): Promise<
   })
 }
 
-/** Waits until a node that is killed could start from its copy. */
+/** Waits until the node, if killed, could restart from its local copy. */
 export function untilResumable(node: NodeProcess): Promise<void> {
   const { receiptFile, controlFile } = workingDirAt(join(node.dir, 'work'))
   return eventually(async () => {
@@ -142,12 +152,12 @@ export function untilResumable(node: NodeProcess): Promise<void> {
   })
 }
 
-/** Makes a change that all nodes must confirm, and returns the body of the answer. */
+/** Makes a change that all nodes must confirm, and returns the response body. */
 export async function writeToAll(
   controlPlane: NodeProcess,
   line: string,
   body?: JsonObject,
-): Promise<Answer['body']> {
+): Promise<TestResponse['body']> {
   const [method, path] = line.split(' ') as [string, string]
   const answer = await controlPlane.askGateway(method, path, body)
   expect(answer.status, `${line}: ${answer.text}`).to.be.below(300)
