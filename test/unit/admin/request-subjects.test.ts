@@ -25,7 +25,7 @@ describe('two write requests', () => {
   }
   const takeTurns = (first: Request, second = first) => !subjectsOf(first).isDisjointFrom(subjectsOf(second))
 
-  it('take turns if they would create the same row', () => {
+  it('run one after the other if they would create the same row', () => {
     expect(takeTurns(['POST /consumers', 'consumers', { username: 'ada' }])).to.equal(true)
     expect(takeTurns(['POST /plugins', 'plugins', { name: 'cors' }])).to.equal(true)
   })
@@ -34,14 +34,14 @@ describe('two write requests', () => {
     expect(takeTurns(['POST /consumers/ada/key-auth', 'keyauth_credentials'])).to.equal(false)
   })
 
-  it('take turns for an ACL group of one consumer, however its path is encoded', () => {
+  it('run one after the other for an ACL group of one consumer, however its path is encoded', () => {
     const add: Request = ['POST /consumers/ada/acls/', 'acls', { group: 'team:a' }]
     const paths = ['ada/acls/team:a', 'ada/acls/team%3Aa', 'bo/acls/team:a']
     const found = paths.map((path) => takeTurns(add, [`DELETE /consumers/${path}`, 'acls']))
     expect(found).to.deep.equal([true, true, false])
   })
 
-  it('take turns for a server name, in a certificate or by itself', () => {
+  it('run one after the other for the same server name, in a certificate or by itself', () => {
     const requests: Request[] = [
       ['POST /certificates', 'certificates', { snis: ['a.test'] }],
       [`PUT /certificates/${crypto.randomUUID()}`, 'certificates', { snis: ['b.test', 'a.test'] }],

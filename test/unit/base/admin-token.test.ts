@@ -7,7 +7,7 @@ describe('the text of an admin token', () => {
       expect(parseAdminToken(`${name}:se:cret`)).to.deep.equal({ name, secret: 'se:cret' })
   })
 
-  it('is all secret otherwise', () => {
+  it('is entirely the secret if it has no name prefix', () => {
     for (const secret of [
       'secret',
       ':secret',

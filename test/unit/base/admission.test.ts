@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { admits, capacityOf } from '../../../src/base/admission.ts'
 
-describe('the rule of admission', () => {
+describe('the admission rule for concurrent requests', () => {
   const capacity = capacityOf(1000)
 
   function fill(takenByOthers: number) {
@@ -14,11 +14,11 @@ describe('the rule of admission', () => {
     expect(fill(0)).to.equal(1000)
   })
 
-  it('gives each further destination less of the reserve', () => {
+  it('gives each additional destination less of the reserve', () => {
     expect([fill(1000), fill(1125), fill(1249), fill(1250)]).to.deep.equal([125, 47, 1, 0])
   })
 
-  it('lets a busy destination exceed its usual load after another one has filled the rest', () => {
+  it('lets a busy destination exceed its normal load after another one has filled the rest', () => {
     expect(fill(800)).to.be.above(260)
     expect(fill(200)).to.equal(800)
   })

@@ -10,7 +10,7 @@ describe('withPlainNames', () => {
     expect(earlier).keys('seen', '\\u006')
   })
 
-  it('changes only names', () => {
+  it('changes only member names, not values', () => {
     expect(withPlainNames(String.raw`{"a\/b" :"\u0061","\u0022":["\u0061"]}`)).equal(
       String.raw`{"a/b" :"\u0061","\"":["\u0061"]}`,
     )

@@ -1,4 +1,5 @@
-// The stored forms of sealed values. The vectors come from Python's `cryptography`, and must never change.
+// The stored forms of sealed (encrypted) values. The vectors come from Python's `cryptography`, and must
+// never change.
 import { expect } from 'chai'
 import { Keyring, keyIdOf, SealingKey } from '../../../src/base/keyring.ts'
 import { decryptRow, findSealed, sealValue, whyUndecryptable } from '../../../src/base/sealed-row.ts'
@@ -17,7 +18,7 @@ describe('a key of the keyring', () => {
     'Schlüssel 🔑': '$troop$1$40ea3131233fbb1d$mhKys0WiAvzYcRpvtusN8Esa6EW0DNp9yxkB2gK90wae6nbBtUisgVPZNA',
   }
 
-  it('seals and opens the fixed vectors', () => {
+  it('encrypts and decrypts the fixed test vectors', () => {
     for (const [value, sealed] of Object.entries(vectors)) {
       expect(key.seal(place, value)).to.equal(sealed)
       expect(keyring.decrypt(place, sealed)).to.equal(value)
@@ -25,7 +26,7 @@ describe('a key of the keyring', () => {
     expect(key.digest(place, 'secret')).to.equal('ZXD55L48eZpSFS28CDQkWciWhFktqzkomZT01wIiwoI')
   })
 
-  it('opens a value in no other table or column, and with no other key', () => {
+  it('does not decrypt a value in another table or column, or with another key', () => {
     const sealed = key.seal({ table: 'ab', column: 'c' }, 'secret')
     expect(key.decrypt({ table: 'a', column: 'bc' }, sealed)).to.equal(undefined)
     expect(key.decrypt({ table: 'ab', column: 'd' }, sealed)).to.equal(undefined)
@@ -33,7 +34,7 @@ describe('a key of the keyring', () => {
     expect(other.decrypt({ table: 'ab', column: 'c' }, sealed.replace(key.id, other.id))).to.equal(undefined)
   })
 
-  it('opens no text with a changed, missing or added character', () => {
+  it('does not decrypt a string with a changed, missing or added character', () => {
     const sealed = key.seal(place, 'secret')
     for (let at = 0; at < sealed.length; at++) {
       const [start, end] = [sealed.slice(0, at), sealed.slice(at + 1)]
@@ -48,13 +49,13 @@ describe('a key of the keyring', () => {
       expect(() => new SealingKey(Buffer.alloc(bytes).toString('base64'))).to.throw('must be 32 bytes')
   })
 
-  it('opens no text that names another key, and finds no id inside a text', () => {
+  it('does not decrypt a string with another key id, and finds no key id in the middle of a string', () => {
     const sealed = key.seal(place, 'secret')
     expect(key.decrypt(place, sealed.replace(key.id, '0'.repeat(16)))).to.equal(undefined)
     expect(keyIdOf(`a${sealed}`)).to.equal(undefined)
   })
 
-  it("counts as active for a local copy only until the datastore's key is known", () => {
+  it("is assumed active for a local copy only until the datastore's active key is known", () => {
     const own = new Keyring([text])
     own.assumeActive(key.id)
     expect(own.active?.id).to.equal(key.id)
@@ -72,7 +73,7 @@ describe('a key of the keyring', () => {
     expect([listed(), own.isEmpty]).to.deep.equal([[text], false])
   })
 
-  it('stays in memory while it is active, also without its setting', () => {
+  it('stays in memory while it is active, even after it was removed from the settings', () => {
     const own = new Keyring([text])
     own.setActive(own.find(key.id))
     own.replace([])
@@ -82,7 +83,7 @@ describe('a key of the keyring', () => {
   })
 })
 
-describe('a sealed object', () => {
+describe('an encrypted object', () => {
   const value = {
     realm: null,
     redis: { port: 1, password: '{vault://env/redis}' },
@@ -93,7 +94,7 @@ describe('a sealed object', () => {
   const sealed = sealValue(key, config, value, false) as Record<string, unknown>
   const open = (stored: object) => decryptRow(keyring, config.table, { config: stored as never }).config
 
-  it('has the fixed form, whatever the order of its members', () => {
+  it('has the released format, whatever the order of its members', () => {
     expect(sealed).to.deep.equal({
       realm: null,
       redis: '******',
@@ -110,7 +111,7 @@ describe('a sealed object', () => {
     expect(open(sealed)).to.deep.equal(value)
   })
 
-  it('follows members that SQL has set or removed beside it', () => {
+  it('reflects members that SQL has set or removed next to the ciphertext', () => {
     const { redis: _, ...rest } = sealed
     expect(open({ ...rest, hide: false, key: 'new' })).to.deep.equal({
       realm: null,
@@ -120,7 +121,7 @@ describe('a sealed object', () => {
     })
   })
 
-  it('stays as it is without its key, and names that key', () => {
+  it('stays encrypted without its key, and reports the id of that key', () => {
     const other = new Keyring([Buffer.alloc(32).toString('base64')])
     const row = decryptRow(other, config.table, { id: '1', config: sealed as never })
     expect(row.config).to.equal(sealed)
@@ -129,7 +130,7 @@ describe('a sealed object', () => {
 })
 
 describe('a vault reference', () => {
-  it('stays clear only if it is the whole value, and no row is found by it', () => {
+  it('stays unencrypted only if it is the entire value, and the column is not a lookup key', () => {
     const isSealed = (value: string, isKey: boolean) =>
       keyIdOf(sealValue(key, place, value, isKey) as string) === key.id
     const [whole, part] = ['{vault://env/a}', '{vault://env/a}secret{vault://env/b}']

@@ -3,7 +3,7 @@ import { systemClock as clock } from '../../../src/base/clock.ts'
 import { LastKnown } from '../../../src/base/last-known.ts'
 
 describe('a last known value', () => {
-  it('comes from a late answer, and outlasts a failure and an outage', async () => {
+  it('is updated by a late result, and survives a failed read and an outage', async () => {
     const late = Promise.withResolvers<string>()
     let reads = 0
     let isUnreachable = false

@@ -11,7 +11,7 @@ describe('a loop', () => {
     expect(rounds).to.equal(0)
   })
 
-  it('pauses as each round says, unless it was woken, and ends with a round that names no pause', async () => {
+  it('pauses for the time that each round returns, unless woken, and ends when a round returns no pause', async () => {
     const pauses: number[] = []
     const sleep = async (ms: number, signal?: AbortSignal) => void pauses.push(signal?.aborted ? 0 : ms)
     const wanted = [20, 30, 40]

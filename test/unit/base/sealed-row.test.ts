@@ -20,8 +20,8 @@ const key = new SealingKey(own.text)
 const place = { table: 'keys', column: 'key' }
 const seal = (value: Json) => sealValue(key, place, value, false)
 
-describe('the sealed values of a row', () => {
-  it('are only texts and objects that Postgres could store in clear', () => {
+describe('the encrypted values of a row', () => {
+  it('are only strings and objects that Postgres could also store as plaintext', () => {
     for (const value of [null, 1, true, ['a'], 'a\0', { a: ['b', { c: '\ud800' }] }, { a: 1, 'b\0': 1 }])
       expect(seal(value)).to.equal(value)
     for (const value of ['', 'a{vault://env/a}', '{vault://env/a}a', '{vault://a b}', { a: null, b: 1 }])
@@ -30,7 +30,7 @@ describe('the sealed values of a row', () => {
       expect(isSealed(value)).to.equal(false)
   })
 
-  it('show no list with elements, and list vault references in order if there are any', () => {
+  it('mask non-empty lists, and list their vault references in sorted order if there are any', () => {
     expect(seal({ a: ['hush'], b: '' }))
       .to.have.all.keys('a', 'b', '$sealed')
       .and.include({ a: '******', b: '******' })
@@ -39,7 +39,7 @@ describe('the sealed values of a row', () => {
     })
   })
 
-  it('open with their members in the order of jsonb, also inside lists', () => {
+  it('are decrypted with their members in the order of jsonb, also inside lists', () => {
     const opened = decryptValue(
       new Keyring([own.text]),
       place,
@@ -53,7 +53,7 @@ describe('the sealed values of a row', () => {
     expect(decryptValue(new Keyring([own.text]), place, stored)).to.deep.equal({ a: 1, b: '******' })
   })
 
-  it('open into a copy of the row, and a row without any is not copied', () => {
+  it('are decrypted into a copy of the row, and a row without any is not copied', () => {
     const [clear, sealed] = [{ id: '1', key: 'a' }, Object.freeze({ id: '1', key: seal('a') })]
     expect(decryptRow(new Keyring([own.text]), 'keys', sealed)).to.deep.equal(clear)
     expect(decryptRow(new Keyring([own.text]), 'keys', clear)).to.equal(clear)
@@ -70,10 +70,10 @@ describe('the sealed values of a row', () => {
     }
   })
 
-  describe('that cannot be opened', () => {
+  describe('that cannot be decrypted', () => {
     const row = { id: '1', name: 'a', key: seal('a') }
 
-    it('are noted for the status, if the process has keys', () => {
+    it('are recorded for the status report, if the process has keys', () => {
       const [right, wrong, none] = [new Keyring([own.text]), new Keyring([other.text]), noKeys()]
       for (const keyring of [right, wrong]) decryptLiveRow(keyring, 'keys', row)
       recordIfSealed(none, 'keys', row)
@@ -84,20 +84,20 @@ describe('the sealed values of a row', () => {
       ])
     })
 
-    it('are refused, unless a change replaces the text', () => {
+    it('cause a write to be rejected, unless it replaces the string', () => {
       expect(() => rejectIfSealed('keys', row)).to.throw('is sealed and cannot be opened')
       expect(() => rejectIfSealed('keys', row, { name: 'b' })).to.throw('is sealed and cannot be opened')
       for (const key of ['new', null]) rejectIfSealed('keys', row, { key })
       rejectIfSealed('keys', { id: '1', config: {} })
     })
 
-    it('are refused in an object even then, since the change would be merged into its masks', () => {
+    it('cause any write to their object to be rejected, since the change would be merged with masks', () => {
       expect(() =>
         rejectIfSealed('keys', { id: '1', config: seal({ a: 1 }) }, { config: { a: 2 } }),
       ).to.throw('config')
     })
 
-    it('are explained by damage or by a missing key', () => {
+    it('are reported as either damaged or lacking their key', () => {
       const why = (keyId?: string) => whyUndecryptable(new Keyring([own.text]), { column: 'key', keyId })
       expect(why()).to.equal('is sealed and corrupted')
       expect(why(own.id)).to.include('cannot be decrypted')

@@ -3,8 +3,8 @@ import { pieceReplacer, replaceSecrets, spellingsOf, withoutSecrets } from '../.
 
 const without = (text: string, ...secrets: string[]) => replaceSecrets(text, spellingsOf(secrets), '#')
 
-describe('a secret in a text', () => {
-  it('is found as JSON, forms and URLs encode it, also in a nested URL', () => {
+describe('the masking of a secret in a string', () => {
+  it('finds it in JSON, form and URL encoding, even in a nested URL', () => {
     const spellings = {
       plain: 'a b/"c"(~)!',
       json: String.raw`a b/\"c\"(~)!`,
@@ -19,21 +19,21 @@ describe('a secret in a text', () => {
     expect(without('a%20b~%2A', 'a b~*')).to.equal('#')
   })
 
-  it('is replaced whole if another secret is a part of it', () => {
+  it('replaces all of it if another secret is a part of it', () => {
     expect(without('password-two, password', 'password', 'password-two')).to.equal('#, #')
   })
 
-  it('is replaced inside a word from 8 characters on', () => {
+  it('replaces it inside a word if it has at least 8 characters', () => {
     expect(without('x12345678x x1234567x', '12345678', '1234567')).to.equal('x#x x1234567x')
   })
 
-  it('must be a whole word if it is shorter, and an encoded character ends a word', () => {
+  it('replaces a short secret only as a whole word, where an encoded character ends a word', () => {
     expect(without('eu, a-eu, a%20eu, a%2Feu%2F, eu', 'eu')).to.equal('#, a-#, a%20#, a%2F#%2F, #')
     const others = 'Feu 1eu eur eu1 a%20xeu'
     expect(without(others, 'eu')).to.equal(others)
   })
 
-  it('changes nothing if it is empty, or the request has none', () => {
+  it('changes nothing if the secret is empty, or the request has none', () => {
     expect(without('a, b', '')).to.equal('a, b')
     expect([withoutSecrets('a b', {}), withoutSecrets('a b', { secrets: ['b'] })]).to.deep.equal([
       'a b',
@@ -45,7 +45,7 @@ describe('a secret in a text', () => {
 describe('a piece of a secret', () => {
   const replace = pieceReplacer(['abcdefghijklmnopqrstuvwxyz'], '#')
 
-  it('is replaced from 12 characters on, wherever it stands', () => {
+  it('is replaced wherever it occurs if it has at least 12 characters', () => {
     expect(replace('abcdefghijkl')).to.equal('#')
     expect(replace('got cdefghijklmnopq… and opqrstuvwxyz')).to.equal('got #… and #')
     expect(replace('got abcdefghijk or pqrstuvwxyz')).to.equal('got abcdefghijk or pqrstuvwxyz')

@@ -5,7 +5,7 @@ import { transformSync } from 'esbuild'
 import { findMapping } from '../../../src/base/source-mappings.ts'
 
 describe('the mappings of a source map', () => {
-  it('give the same places as node:module', () => {
+  it('give the same locations as node:module', () => {
     const source = readFileSync(import.meta.filename, 'utf8')
     const { code, map } = transformSync(source, { loader: 'ts', format: 'cjs', sourcemap: true })
     const payload = JSON.parse(map)

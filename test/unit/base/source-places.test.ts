@@ -11,7 +11,7 @@ import { SourceLocations } from '../../../src/base/source-locations.ts'
  */
 const map = { version: 3, sources: ['../src/a.ts'], names: [], mappings: 'AAEI;' }
 
-describe('places in a bundle', () => {
+describe('stack trace locations in a bundle', () => {
   let dir: string
   let url: string
   let places: SourceLocations
@@ -26,7 +26,7 @@ describe('places in a bundle', () => {
   })
   after(() => rm(dir, { recursive: true }))
 
-  it('become places in the sources, in every form of a frame', () => {
+  it('are mapped to source locations, in every form of a stack frame', () => {
     const stack = (place: string, commonJs = place) =>
       `Error: x\n    at act (${place})\n    at async ${place}\n    at new A (${commonJs})\n    at ${commonJs}`
     expect(places.inStack(stack(`${url}/dist/a.js:1:1`, `${dir}/dist/a.js:1:1`))).to.equal(
@@ -34,11 +34,11 @@ describe('places in a bundle', () => {
     )
   })
 
-  it('need no column', () => {
+  it('are mapped even without a column', () => {
     expect(places.of(`${url}/dist/a.js`, 1)).to.equal(`${url}/src/a.ts:3`)
   })
 
-  it('stay without a map, without a source, and outside the bundle', () => {
+  it('stay unchanged without a map, without a source, and outside the bundle', () => {
     const files = ['dist/b.js:1:1', 'dist/a.js:2:1', 'plugin.js:1:1', 'dist/../plugin.js:1:1']
     const stack = files.map((file) => `    at act (${url}/${file})`).join('\n')
     expect(places.inStack(stack)).to.equal(stack)

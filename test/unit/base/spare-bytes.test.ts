@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { copyBytes, freeAfterWrite, freeBytes } from '../../../src/base/spare-bytes.ts'
 
-describe('spare bytes', () => {
+describe('the early release of buffers', () => {
   const large = () => Buffer.alloc(16 * 1024, 'x')
 
   it('frees a large copy, and leaves its original alone', () => {
@@ -12,7 +12,7 @@ describe('spare bytes', () => {
     expect([copy.length, original]).deep.equal([0, large()])
   })
 
-  it('frees no part of a larger buffer, and no small bytes', () => {
+  it('frees no part of a larger buffer, and no small buffer', () => {
     const whole = large()
     const [small, neighbour] = [copyBytes(Buffer.from('small')), Buffer.from('in the same pool')]
     for (const bytes of [whole.subarray(1), whole.subarray(0, -1), small]) freeBytes(bytes)

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { UndecryptableRows } from '../../../src/base/undecryptable-rows.ts'
 
-describe('the rows that could not be opened', () => {
+describe('the rows that could not be decrypted', () => {
   it('are reported once for each table and id, and again after they were forgotten', () => {
     const rows = new UndecryptableRows()
     let reports = 0
@@ -21,7 +21,7 @@ describe('the rows that could not be opened', () => {
     expect([reports, rows.all.map(({ table }) => table)]).to.deep.equal([3, ['b', 'a']])
   })
 
-  it('are at most 100', () => {
+  it('are tracked up to a limit of 100', () => {
     const rows = new UndecryptableRows()
     for (let id = 0; id < 200; id++) rows.note('a', { id })
     expect(rows.all).to.have.length(100)

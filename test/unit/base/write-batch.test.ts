@@ -40,7 +40,7 @@ describe('a write batch', () => {
       batch = new WriteBatch(clock)
     })
 
-    /** Runs a turn for each entry. Returns the flushes of each turn. */
+    /** Runs an event loop iteration for each entry. Returns the flushes of each iteration. */
     async function run(turns: { tookMs?: number; accepts?: false }[]) {
       const results: string[] = []
       await new Promise<void>((resolve) => {
@@ -58,15 +58,15 @@ describe('a write batch', () => {
       return results
     }
 
-    it('holds nothing for single connections', async () => {
+    it('delays no write for single connections', async () => {
       expect(await run([{}, { accepts: false }, {}])).deep.equal(['0', '1', '2'])
     })
 
-    it('holds from the second one in a row until none waits', async () => {
+    it('delays writes from the second consecutive connection until no connection is waiting', async () => {
       expect(await run([{}, {}, {}, { accepts: false }])).deep.equal(['0', '', '', '123'])
     })
 
-    it('flushes during a flood, and later where turns are long', async () => {
+    it('still flushes during a flood, but less often if event loop iterations are long', async () => {
       const turns = [{}, { tookMs: 100 }, { tookMs: 199 + holdMs }, { tookMs: 1 }, {}, { tookMs: holdMs }]
       expect(await run(turns)).deep.equal(['0', '', '', '123', '', '45'])
     })

@@ -14,8 +14,8 @@ import {
   create,
   credential,
   makeWorld,
+  type PendingRead,
   plugin,
-  type Question,
   remove,
   rowOf,
   settle,
@@ -37,7 +37,7 @@ async function loaded(options = {}) {
     world.datastore.answers = undefined
     return world.datastore.questions
   }
-  const next = () => world.datastore.questions.shift() as Question
+  const next = () => world.datastore.questions.shift() as PendingRead
   return { ...world, findKey, findPlugins, ask, next }
 }
 
@@ -160,7 +160,7 @@ describe('AgentCatalog', () => {
     expect(before as Row[], 'whoever holds the old list sees what it was').to.have.length(1)
   })
 
-  it('adds and removes a row of all lists in each cached list, without a read', async () => {
+  it('adds and removes a global row in each cached list, without a read', async () => {
     const { datastore, follower, findPlugins } = await loaded()
     const everywhere = (n: number, name: string) => ({ ...plug(n, name), api_id: null })
     datastore.commit(create(plugin, plug(2, 'acl')), create(plugin, everywhere(5, 'cors')))
@@ -183,7 +183,7 @@ describe('AgentCatalog', () => {
     await step(create(plugin, { ...everywhere(5, 'cors'), consumer_id: uuid(7) }), ['acl'], [])
   })
 
-  it('rejects a list that was read before a row joined all lists', async () => {
+  it('rejects a list that was read before a global row was added', async () => {
     const { datastore, follower, findPlugins, ask, next } = await loaded()
     const questions = ask()
     const found = findPlugins()
@@ -314,7 +314,7 @@ describe('AgentCatalog', () => {
     expect((await found).value).to.equal(null)
   })
 
-  it('answers waiting lookups from the new history after a reset', async () => {
+  it('resolves waiting lookups from the new history after a reset', async () => {
     const { datastore, follower, findKey } = await loaded({ clock: new ManualClock() })
     follower.pulls = false
     datastore.commit(create(credential, cred(1, 'k')))
@@ -433,7 +433,7 @@ describe('AgentCatalog', () => {
     expect(catalog.read(`plugins:${uuid(1)}`)).to.equal(undefined)
   })
 
-  it('applies larger transactions instead of a reload the more entries it has cached', async () => {
+  it('raises the size limit for applying a transaction instead of reloading as it caches more entries', async () => {
     const { catalog } = await loaded()
     expect(catalog.eventsMax()).to.equal(3000)
     for (let n = 0; n < 400; n++) await catalog.find(consumer, byId, [uuid(n)])

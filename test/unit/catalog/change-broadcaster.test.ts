@@ -17,8 +17,8 @@ import { api, create, makeWorld, plugin, remove, rowOf, settle, uuid } from './w
 const apiRow = (n: number, host = `host-${n}.com`): Row =>
   rowOf(n, { name: `api ${n}`, request_host: host, request_path: null, upstream_url: 'http://u' })
 
-/** Takes rows as a worker does. */
-class Taker implements ChangeListener {
+/** Receives rows as a worker does. */
+class RowReceiver implements ChangeListener {
   readonly calls: string[] = []
   /** Listeners without a thread get no rows. */
   readonly thread = { page: () => undefined, inspect: () => undefined }
@@ -64,7 +64,7 @@ async function loaded(count: number) {
   const world = makeWorld({ clock })
   for (let n = 1; n <= count; n++) world.datastore.commit(create(api, apiRow(n)))
   await world.follower.load('start')
-  /** Lets one part more be handed out. */
+  /** Lets one more chunk be sent. */
   const next = async () => {
     clock.advance(0)
     await settle()
@@ -75,18 +75,18 @@ async function loaded(count: number) {
 describe('a listener of the ChangeBroadcaster', () => {
   it('gets a small table in the same tick', async () => {
     const { catalog } = await loaded(2)
-    const taker = new Taker()
+    const taker = new RowReceiver()
     catalog.attach(taker)
     expect(taker.calls).to.deep.equal(['begin', 'part of 2', 'seed 2'])
   })
 
   it('gets a large table in chunks, and changes made meanwhile at the end', async () => {
     const { catalog, datastore, follower, next } = await loaded(5)
-    const taker = new Taker()
+    const taker = new RowReceiver()
     catalog.attach(taker)
     await next()
     expect(taker.calls).to.deep.equal(['begin', 'part of 2', 'part of 2'])
-    // One that it has, one that is still to come, and a new one.
+    // Changes a row that the listener has, a row that is still to come, and adds a new row.
     datastore.commit(
       remove(api, apiRow(1)),
       create(api, { ...apiRow(5), name: 'changed' }),
@@ -108,7 +108,7 @@ describe('a listener of the ChangeBroadcaster', () => {
     datastore.commit(...[1, 2, 3].map((n) => create(api, apiRow(n))), create(plugin, plug(1, 'acl')))
     await follower.load('start')
     const messages: ChangeMessage[] = []
-    catalog.attach({ receive: (message) => messages.push(message), thread: new Taker().thread })
+    catalog.attach({ receive: (message) => messages.push(message), thread: new RowReceiver().thread })
     datastore.commit(create(plugin, plug(1, 'cors')), remove(api, apiRow(1)))
     follower.apply()
     while (messages.length < 5) {
@@ -128,7 +128,7 @@ describe('a listener of the ChangeBroadcaster', () => {
 
   it('gets nothing but chunks before its snapshot', async () => {
     const { catalog, next } = await loaded(5)
-    const taker = new Taker()
+    const taker = new RowReceiver()
     catalog.attach(taker)
     catalog.purgeAll()
     catalog.dropKey('keyauth_credentials:k')
@@ -139,7 +139,7 @@ describe('a listener of the ChangeBroadcaster', () => {
 
   it('gets the rows of a new history as they are read, and no more of the old one', async () => {
     const { catalog, datastore, follower, next } = await loaded(5)
-    const taker = new Taker()
+    const taker = new RowReceiver()
     catalog.attach(taker)
     datastore.rewind(3, 'another history')
     const loading = follower.load('other-history')
@@ -159,7 +159,7 @@ describe('a listener of the ChangeBroadcaster', () => {
   it('gets all rows after the load if it was added during the load', async () => {
     const { catalog, datastore, follower, next } = await loaded(5)
     const scan = datastore.scan.bind(datastore)
-    const taker = new Taker()
+    const taker = new RowReceiver()
     datastore.scan = (tables, take) => {
       let taken = 0
       return scan(tables, (...part) => {
@@ -176,7 +176,7 @@ describe('a listener of the ChangeBroadcaster', () => {
     const { catalog, follower } = makeWorld()
     let waits = 0
     const build = async () => waits++
-    catalog.attach({ receive: () => undefined, build, thread: new Taker().thread })
+    catalog.attach({ receive: () => undefined, build, thread: new RowReceiver().thread })
     await follower.load('start')
     expect(waits).to.equal(0)
     await follower.load('too-big')
@@ -191,7 +191,7 @@ describe('a listener of the ChangeBroadcaster', () => {
       asked.resolve()
       return new Promise(() => undefined)
     }
-    catalog.attach({ receive: () => undefined, build, thread: new Taker().thread })
+    catalog.attach({ receive: () => undefined, build, thread: new RowReceiver().thread })
     await follower.load('start')
     const loading = follower.load('too-big')
     await asked.promise
@@ -201,7 +201,7 @@ describe('a listener of the ChangeBroadcaster', () => {
 
   it('starts again after a load that failed halfway', async () => {
     const { catalog, datastore, follower } = await loaded(3)
-    const taker = new Taker()
+    const taker = new RowReceiver()
     const scan = datastore.scan.bind(datastore)
     datastore.scan = async (_tables, take) => {
       datastore.scan = scan
@@ -215,10 +215,10 @@ describe('a listener of the ChangeBroadcaster', () => {
     expect(taker.names).to.deep.equal(['api 1', 'api 2', 'api 3'])
   })
 
-  it('gets the rows of a large change before it, and with it only the deleted ones', async () => {
+  it('gets the rows of a large change in advance, and only the deleted rows with the change itself', async () => {
     const { catalog, datastore, follower, next } = await loaded(2)
     const messages: ChangeMessage[] = []
-    catalog.attach({ receive: (message) => messages.push(message), thread: new Taker().thread })
+    catalog.attach({ receive: (message) => messages.push(message), thread: new RowReceiver().thread })
     const position = datastore.commit(
       ...[3, 4, 5].map((n) => create(api, apiRow(n))),
       create(api, { ...apiRow(1), name: 'changed' }),
@@ -240,7 +240,7 @@ describe('a listener of the ChangeBroadcaster', () => {
 
   it('gets nothing after it was removed', async () => {
     const { catalog, next } = await loaded(5)
-    const taker = new Taker()
+    const taker = new RowReceiver()
     const leave = catalog.attach(taker)
     leave()
     await next()
@@ -317,7 +317,7 @@ describe('a worker with many APIs', () => {
     expect(router.match(['host-1.com'], '/')?.api, 'what is the same stays the same').to.equal(held)
   })
 
-  it('builds a reload between requests, not in one', async () => {
+  it('builds a reloaded snapshot between requests, not during a request', async () => {
     const { catalog, datastore, follower } = await loaded(2)
     const ends = openLink()
     const link = new AgentLink({ end: ends.agent, catalog, logger: silentLogger, onLost: expect.fail })

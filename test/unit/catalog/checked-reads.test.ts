@@ -11,7 +11,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 const stampAt = (position: number, history = 'own') => ({ position, digest: `${history} ${position}` })
 const query = { lookup: { prefix: 'consumers' }, values: ['a'] } as unknown as Query
 
-/** A node at position 5. Its log never brings another one. */
+/** A node at position 5. Its log never advances. */
 function node(heads: { primary: Stamp; replica?: Stamp }) {
   const calls: string[] = []
   const state = { isUnreachable: false }
@@ -49,7 +49,7 @@ describe('a read of the datastore', () => {
     ['ahead', stampAt(6), 'primary'],
     ['in another history', stampAt(5, 'other'), 'primary'],
   ] as const)
-    it(`comes from the ${source} if the replica is ${title}`, async () => {
+    it(`comes from the ${source} if the read replica is ${title}`, async () => {
       const { reads } = node({ primary: stampAt(5), replica })
       expect(await reads.find(query, 0)).to.include({ value: source })
       expect(await reads.find(query, 1)).to.include({ value: 'primary' })

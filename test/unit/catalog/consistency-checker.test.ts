@@ -16,8 +16,8 @@ import {
   create,
   credential,
   makeWorld,
+  type PendingRead,
   plugin,
-  type Question,
   rowOf,
   settle,
   uuid,
@@ -28,7 +28,7 @@ const cred = (n: number, more: Row = {}): Row => rowOf(n, { key: `k${n}`, ...mor
 const away = () => new TroopError('datastore-away', 'gone')
 const codeFrom = (promise: Promise<unknown>) => promise.then(() => 'no error', codeOf)
 
-/** What waits between batches goes on with the next step. */
+/** A clock whose pauses between batches end at the next step. */
 const steppedClock = { ...systemClock, sleep: settle }
 
 async function loaded({ clock = steppedClock } = {}) {
@@ -47,15 +47,15 @@ async function loaded({ clock = steppedClock } = {}) {
   )
   await follower.load('start')
   const findKey = (key: string) => catalog.find(credential, byKey, [key])
-  /** Makes the entry wrong, as a fault would. */
+  /** Makes the entry wrong, as a bug would. */
   const spoil = async (key: string, rows: readonly Row[] = []) => {
     datastore.lies.set(`keyauth_credentials:${key}`, rows)
     await findKey(key)
     datastore.lies.clear()
   }
-  const next = async (): Promise<Question> => {
+  const next = async (): Promise<PendingRead> => {
     await until(() => datastore.questions.length > 0, { pause: settle })
-    return datastore.questions.shift() as Question
+    return datastore.questions.shift() as PendingRead
   }
   const update = (n: number, more: Row) => datastore.commit(create(credential, cred(n, more)))
   return { ...world, errors, findKey, spoil, next, update }
@@ -303,7 +303,7 @@ describe('ConsistencyChecker', () => {
       return { ...world, clock, finish }
     }
 
-    it('goes on beyond its limit while it makes progress, and gives each caller the findings', async () => {
+    it('continues beyond its time limit while it makes progress, and gives each caller the findings', async () => {
       const { catalog, finish } = await afterFirstStep('a', 'b')
       const newcomer = catalog.verifyStep(1000, first('c'))
       await finish()
@@ -424,7 +424,7 @@ describe('ConsistencyChecker', () => {
       const { catalog, end, link, worker } = await withWorker()
       await worker.view().one(credential, byKey, 'k2')
       const asked = Promise.withResolvers<void>()
-      // A worker that does not answer any more.
+      // A worker that does not reply any more.
       const post = end.port.postMessage.bind(end.port)
       end.port.postMessage = (sent) => (sent.kind === message ? asked.resolve() : post(sent))
       const report = catalog.verify(limitMs)

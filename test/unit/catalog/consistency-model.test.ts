@@ -6,7 +6,7 @@ import { cacheKey, keyPrefix } from '../../../src/catalog/keys.ts'
 import type { Table } from '../../../src/model/tables/define.ts'
 import type { ConsistencyReport, Mismatch } from '../../../src/reports/node-reports.ts'
 import { itHolds } from '../../support/property.ts'
-import { allTargets, ask, calmStep, projected, Run, step, type Target } from './program.ts'
+import { allTargets, lookUp, nonClearingStep, projected, Run, step, type Target } from './program.ts'
 import {
   api,
   byApi,
@@ -20,7 +20,9 @@ import {
   uuid,
 } from './world.ts'
 
-/** A fault, as it leaves a node whose code or memory is broken: each of a key that programs leave alone. */
+/**
+ * Injects a corruption, as a bug or bad memory would cause, under a key that the random programs do not use.
+ */
 type Plant = (run: Run) => Promise<Mismatch[]>
 
 const atKey = (key: string): Target => ({ entity: credential, lookup: byKey, values: [key] })
@@ -34,14 +36,14 @@ const wrong = (family: string, ...where: string[]): Mismatch[] =>
   where.map((one) => ({ where: one, family, count: 1 }))
 const family = credential.name
 
-/** Makes it so, and lets everyone know. */
+/** Commits a write, and lets all threads apply it. */
 function write(run: Run, entity: Table, row: Row): number {
   const position = run.world.datastore.commit(create(entity, row))
   run.world.follower.apply()
   return position
 }
 
-/** Makes it so, and nobody hears of it. */
+/** Commits a write that no thread applies. */
 function writeUnapplied(run: Run, entity: Table, id: Row, row: Row | null): void {
   const { datastore, follower } = run.world
   datastore.hide(datastore.commit(row ? create(entity, row) : remove(entity, id)))
@@ -57,7 +59,7 @@ async function lie(run: Run, { entity, lookup, values }: Target, rows: readonly 
 
 const look = async (run: Run, worker: number, target: Target) => {
   const catalog = run.workers[worker]?.worker
-  if (catalog) await ask(catalog, target)
+  if (catalog) await lookUp(catalog, target)
 }
 
 const plants: Readonly<Record<string, Plant>> = {
@@ -146,7 +148,7 @@ const plants: Readonly<Record<string, Plant>> = {
   ...rowPlants(plugin, 291),
 }
 
-/** Faults in a table that every thread has whole. */
+/** Returns the corruptions for a table that is preloaded in every thread. */
 function rowPlants(entity: Table, first: number): Record<string, Plant> {
   const { name: table } = entity
   const row = (n: number, name: string) => plug(first + n, name)
@@ -186,7 +188,7 @@ function rowPlants(entity: Table, first: number): Record<string, Plant> {
   }
 }
 
-/** Findings of several faults, as one report has them. */
+/** Merges the findings of several corruptions, as one report lists them. */
 function together(findings: readonly Mismatch[]): Mismatch[] {
   const groups = Map.groupBy(findings, ({ where, family }) => `${where} ${family}`)
   return [...groups.values()].map((group) => ({ ...(group[0] as Mismatch), count: group.length }))
@@ -195,7 +197,8 @@ function together(findings: readonly Mismatch[]): Mismatch[] {
 const sha = (text: string) => hash('sha256', text)
 
 /**
- * From the description of `digests`, those of all that may have been checked: of some of the keys, or of all.
+ * Computes every digest that a report may have, following the documentation of `digests`: one for each subset
+ * of the keys.
  */
 function digestsOf(values: ReadonlyMap<string, unknown>): string[] {
   let sums = [0n]
@@ -206,12 +209,14 @@ function digestsOf(values: ReadonlyMap<string, unknown>): string[] {
   return sums.map((sum) => sum.toString(16).padStart(64, '0'))
 }
 
-/** That of all keys; undefined without any. */
+/** Returns the digest of all keys, or undefined if there are none. */
 function digestOf(values: ReadonlyMap<string, unknown>): string | undefined {
   return values.size === 0 ? undefined : digestsOf(values).at(-1)
 }
 
-/** By family, what is in the tables at a position under all keys that programs know. */
+/**
+ * Returns the content of the tables at a position, by key family, for all keys that the random programs use.
+ */
 function truthAt(position: number, datastore: Datastore): ReadonlyMap<string, ReadonlyMap<string, unknown>> {
   const lookups = allTargets.map(({ entity, lookup, values }): [string, unknown] => [
     cacheKey(lookup, values),
@@ -239,7 +244,7 @@ function withoutDeleted(values: ReadonlyMap<string, unknown>): ReadonlyMap<strin
   return new Map([...values].filter(([key, value]) => value !== null || key.includes(':')))
 }
 
-/** A report says what the tables held at its very position, if that is still of their history. */
+/** Expects that a report matches the tables at its position, if that position is still in their history. */
 function expectTruth({ position, digest, digests }: ConsistencyReport, datastore: Datastore): void {
   if (datastore.stampAt(position).digest !== digest) return
   const truth = truthAt(position, datastore)
@@ -249,7 +254,7 @@ function expectTruth({ position, digest, digests }: ConsistencyReport, datastore
 
 describe('ConsistencyChecker against a model', () => {
   itHolds(
-    'reports no difference, and the digests of the tables, for random programs without faults',
+    'reports no difference, and the digests of the tables, for random programs without corruptions',
     300,
     async (numRuns) => {
       await fc.assert(
@@ -281,10 +286,10 @@ describe('ConsistencyChecker against a model', () => {
     },
   )
 
-  itHolds('finds and repairs exactly the planted differences in random programs', 300, async (numRuns) => {
+  itHolds('finds and repairs exactly the injected differences in random programs', 300, async (numRuns) => {
     const names = fc.uniqueArray(fc.constantFrom(...Object.keys(plants)), { minLength: 1, maxLength: 6 })
     await fc.assert(
-      fc.asyncProperty(names, fc.array(calmStep, { maxLength: 100 }), async (planted, program) => {
+      fc.asyncProperty(names, fc.array(nonClearingStep, { maxLength: 100 }), async (planted, program) => {
         const run = new Run({ everywhere: false })
         await run.start({ evicting: false })
         try {

@@ -38,7 +38,7 @@ function emptyDisk() {
   return { disk: new SteppedCopy(), datastore }
 }
 
-describe('a worker beside a large local copy', () => {
+describe('a worker with a large local copy', () => {
   let node: Awaited<ReturnType<typeof startNode>>
   let releases: DisposableStack
 
@@ -66,7 +66,7 @@ describe('a worker beside a large local copy', () => {
     await (disk.commits.length > 0 ? follower.loadFromCopy() : follower.load('start'))
     await turns()
     const find = async (n: number) => worker.view().one(credential, byKey, `k${n}`)
-    // The first miss asks for the reader.
+    // The first miss requests a reader thread.
     void find(6)
     await turns()
     const reads = { lookups: 0, pages: [] as string[] }
@@ -93,7 +93,7 @@ describe('a worker beside a large local copy', () => {
         datastore.commit(...writes)
         follower.apply()
       },
-      /** Changes Postgres behind the log's back. */
+      /** Changes Postgres without an event in the log. */
       tamper(write: Write) {
         datastore.hide(datastore.commit(write))
         follower.apply()
@@ -119,7 +119,7 @@ describe('a worker beside a large local copy', () => {
   })
   afterEach(() => releases.dispose())
 
-  it('reads the misses of one turn in one batch, without the agent or Postgres', async () => {
+  it('reads the misses of one event loop iteration in one batch, without the agent or Postgres', async () => {
     const { disk, catalog, find, nextBatch, reads } = node
     disk.isAutomatic = false
     const found = Promise.all([1, 2, 9].map(find))
@@ -131,7 +131,7 @@ describe('a worker beside a large local copy', () => {
     expect(await catalog.readInWorkers('keyauth_credentials:k3')).to.equal(undefined)
   })
 
-  it('sorts a list, and adds the rows that belong to all lists', async () => {
+  it('sorts a list, and adds the global rows', async () => {
     const pluginOf = (n: number, api_id: string | null) => rowOf(n, { api_id, consumer_id: null })
     const rows = [pluginOf(11, uuid(1)), pluginOf(10, null), pluginOf(12, uuid(1))]
     node.write(...rows.map((row) => create(plugin, row)), create(plugin, pluginOf(13, uuid(2))))
@@ -156,7 +156,7 @@ describe('a worker beside a large local copy', () => {
     expect([await revoked, await created, reads.lookups]).to.deep.equal([null, key(7), 0])
   })
 
-  it('uses no answer from before a bulk change that it cannot remember', async () => {
+  it('discards a read from before a bulk change that is too large to remember', async () => {
     const { disk, find, write, nextBatch } = node
     disk.isAutomatic = false
     write(
@@ -169,7 +169,7 @@ describe('a worker beside a large local copy', () => {
     expect(await revoked).to.equal(null)
   })
 
-  it('uses no answer with the same position in another history', async () => {
+  it('discards a read with the same position in another history', async () => {
     const { disk, datastore, follower, find, write, nextBatch, turns } = node
     const { position } = datastore.head
     write(create(credential, key(7)))
@@ -186,7 +186,7 @@ describe('a worker beside a large local copy', () => {
     expect(await found).to.equal(null)
   })
 
-  it('asks the agent if the reader fails or ends, and later asks for another reader', async () => {
+  it('falls back to the agent if the reader thread fails or exits, and later requests another reader', async () => {
     const { disk, find, nextBatch, pass } = node
     disk.isAutomatic = false
     const damaged = find(1)
@@ -201,7 +201,7 @@ describe('a worker beside a large local copy', () => {
     expect([await find(4), disk.asked - asked]).to.deep.equal([key(4), 1])
   })
 
-  it('asks Postgres while the disk stalls, and delays only the first lookups', async () => {
+  it('queries Postgres while the disk stalls, and delays only the first lookups', async () => {
     const { disk, find, pass, reads } = node
     disk.isAutomatic = false
     const first = find(1)
@@ -209,7 +209,7 @@ describe('a worker beside a large local copy', () => {
     expect([await first, await find(2), reads.lookups]).to.deep.equal([key(1), key(2), 2])
   })
 
-  it('uses no answer that was under way during a purge', async () => {
+  it('discards a read that was in flight during a purge', async () => {
     const { disk, catalog, find, tamper, nextBatch, turns } = node
     tamper(create(credential, key(1, { note: 'edited' })))
     await turns()
@@ -221,7 +221,7 @@ describe('a worker beside a large local copy', () => {
     expect(await found).to.include({ note: 'edited' })
   })
 
-  it('asks Postgres only for the key that was purged', async () => {
+  it('queries Postgres only for the key that was purged', async () => {
     const { catalog, find, tamper, reads, pass, copy } = node
     tamper(create(credential, key(5, { note: 'edited' })))
     catalog.dropKey('keyauth_credentials:k5')
@@ -230,7 +230,7 @@ describe('a worker beside a large local copy', () => {
     expect([copy.status.differences, copy.readable?.purgedKeys.size]).to.deep.equal([1, 0])
   })
 
-  it('keeps a view whose entries were evicted, until one of them changes', async () => {
+  it('keeps a view valid after its entries were evicted, until one of them changes', async () => {
     const { worker, find, write } = await startNode({ maxBytes: 100 })
     const view = worker.view()
     await view.one(credential, byKey, 'k1')
@@ -296,7 +296,7 @@ describe('a worker beside a large local copy', () => {
   })
 
   describe('after a join', () => {
-    it('looks up a small table in Postgres until it is checked, and a large one in the copy', async () => {
+    it('looks up a small table in Postgres until it is checked, and a large one in the local copy', async () => {
       const { datastore, catalog, worker, find, turns } = node
       datastore.answers = undefined
       catalog.revalidate()
@@ -363,7 +363,7 @@ describe('a worker beside a large local copy', () => {
       expect(await find(5)).to.equal(null)
     })
 
-    it('answers from a purged copy while Postgres is away', async () => {
+    it('serves from a purged copy while Postgres is unreachable', async () => {
       const { datastore, catalog, find } = node
       datastore.isUnreachable = true
       datastore.answers = () => new DatastoreMarkedDown()

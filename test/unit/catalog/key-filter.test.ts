@@ -79,7 +79,7 @@ describe('KeyFilter', () => {
     expect(filteredLookups({ ...token, logged: false })).to.deep.equal([])
   })
 
-  it('answers lookups of absent keys in all threads without a read or an entry', async () => {
+  it('resolves lookups of absent keys in all threads without a read or an entry', async () => {
     const world = await loaded()
     mustNotAsk(world)
     const { catalog, worker, find, look } = world
@@ -147,7 +147,7 @@ describe('KeyFilter', () => {
     const before = worker.position()
     const { load } = Atomics
     let left = 2
-    // Both times that it compares the count: for the view, and for the lookup. After that the agent goes on.
+    // The worker compares the count twice, for the view and for the lookup. After that, the agent continues.
     Atomics.load = ((array: BigInt64Array, index: number) => {
       const value = load(array, index)
       if (array.buffer === ends.agent.counts && --left === 0) commit(remove(credential, cred(1, 'k1')))
@@ -238,7 +238,7 @@ describe('KeyFilter', () => {
     catalog.stop()
   })
 
-  it('is off with more keys than its limit', async () => {
+  it('is turned off if there are more keys than its limit', async () => {
     const world = await loaded({ filterKeysMax: 6 })
     const { catalog, commit, look } = world
     commit(create(credential, cred(6, 'k6')))

@@ -29,7 +29,7 @@ describe('KeySet', () => {
     )
   })
 
-  it('takes new keys after all keys of a nearly full set were removed', () => {
+  it('accepts new keys after all keys of a nearly full set were removed', () => {
     const set = KeySet.create(secret)
     const keysOf = (prefix: string, length: number) => Array.from({ length }, (_, n) => `${prefix} ${n}`)
     // A few more keys would start a copy.
@@ -41,7 +41,7 @@ describe('KeySet', () => {
     expect([...former, ...added].filter((key) => set.has(key))).to.deep.equal(added)
   })
 
-  it('takes 9 to 15 bytes per key and finds no other keys @slow', () => {
+  it('uses 9 to 15 bytes per key and finds no other keys @slow', () => {
     const set = KeySet.create(secret)
     let least = Number.POSITIVE_INFINITY
     let most = 0
@@ -77,7 +77,7 @@ describe('KeySet', () => {
       if (n > 1) expect(set.has(`key ${n - 1}`)).to.equal(true)
       if (set.buffer === buffer) continue
       moves++
-      // It began when it was 78 % full.
+      // The copy began when the set was 78% full.
       expect((n * 8) / buffer.byteLength).to.be.within(0.83, 0.86)
       for (let k = 1; k <= n; k++) expect(set.has(`key ${k}`), `key ${k} of ${n}`).to.equal(true)
     }

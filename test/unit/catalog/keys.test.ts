@@ -48,7 +48,7 @@ describe('cache keys', () => {
     expect(keys).to.deep.equal(['p:x', undefined, undefined])
   })
 
-  describe('are read back', () => {
+  describe('when parsed', () => {
     const columns = ['a', 'b', 'c']
     // Mostly of the characters that mean something in a key.
     const value = fc.option(
@@ -61,7 +61,7 @@ describe('cache keys', () => {
       .array(value, { minLength: 1, maxLength: 3 })
       .map((values) => ({ lookup: { prefix: 'p', by: columns.slice(0, values.length) }, values }))
 
-    it('as the same values, with any characters @slow', () => {
+    it('give back the same values, with any characters @slow', () => {
       const check = fc.property(lookupAndValues, ({ lookup, values }) => {
         const key = cacheKey(lookup, values)
         expect(parseKey(lookup, key)).to.deep.equal(values)
@@ -70,7 +70,7 @@ describe('cache keys', () => {
       fc.assert(check, { numRuns: 2000 })
     })
 
-    it('only if they are keys of the lookup', () => {
+    it('are accepted only if they belong to the lookup', () => {
       const text = fc.string({ unit: fc.constantFrom('p', ':', '%', '2', '5', '3', 'A', 'a') })
       const check = fc.property(text, fc.integer({ min: 1, max: 3 }), (key, n) => {
         const by = { prefix: 'p', by: columns.slice(0, n) }

@@ -3,7 +3,7 @@ import { batchedLookupsMax, LookupBatcher } from '../../../src/catalog/lookup-ba
 import { DatastoreAway, DatastoreError, NoFreeConnection } from '../../../src/datastore/postgres/errors.ts'
 import type { ReadSource } from '../../../src/datastore/rows/store.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { byId, byKey, consumer, credential, Datastore, type Question, settle } from './world.ts'
+import { byId, byKey, consumer, credential, Datastore, type PendingRead, settle } from './world.ts'
 
 describe('LookupBatcher', () => {
   let datastore: Datastore
@@ -21,8 +21,8 @@ describe('LookupBatcher', () => {
     batcher.find({ entity: credential, lookup: byKey, values: [key] }, source, [])
   const findAll = (keys: string) => [...keys].map((key) => find(key))
   const add = (key: string) => datastore.commit({ entity: credential, id: key, row: { id: key, key } })
-  const take = (index: number) => datastore.questions.splice(index, 1)[0] as Question
-  /** Returns the keys of each statement that awaits its answer. */
+  const take = (index: number) => datastore.questions.splice(index, 1)[0] as PendingRead
+  /** Returns the keys of each statement that awaits its result. */
   const running = () => datastore.questions.map(({ key }) => key.replaceAll(/\w+:|,/g, ''))
   async function pass(ms: number): Promise<void> {
     clock.advance(ms)
@@ -75,12 +75,12 @@ describe('LookupBatcher', () => {
     expect(take(2).source).to.equal('replica')
   })
 
-  it('bounds the statements and their keys, and answers every lookup', async () => {
+  it('bounds the statements and their keys, and resolves every lookup', async () => {
     const found = Promise.all(Array.from({ length: batchedLookupsMax }, (_, i) => find(`k${i}`)))
     const sizes: number[] = []
     for (await pass(5); datastore.questions.length > 0; await take(0).answer()) {
       expect(datastore.questions.length).to.be.at.most(10)
-      sizes.push((datastore.questions[0] as Question).key.split(',').length)
+      sizes.push((datastore.questions[0] as PendingRead).key.split(',').length)
     }
     expect(sizes).to.deep.equal([1, 1, ...Array(15).fill(50), 48])
     expect(await found).to.have.length(batchedLookupsMax)

@@ -32,7 +32,7 @@ describe('LookupFallback', () => {
     return { clock, ask }
   }
 
-  it('gives the datastore 500 ms, and no time while another load is late', async () => {
+  it('waits 500 ms for the datastore before it uses a purged entry, and not at all while another load is late', async () => {
     const { clock, ask } = setUp(3)
     const first = ask()
     clock.advance(499)

@@ -32,7 +32,7 @@ describe('the catalog against a model', () => {
   )
 
   itHolds(
-    'never returns such data from a local copy that lags, is swapped or is damaged',
+    "never returns data older than the lookup's start from a local copy that lags, is swapped or is damaged",
     200,
     async (numRuns) => {
       expect(await checkPrograms(copyStep, true, numRuns)).to.be.above(numRuns / 2)

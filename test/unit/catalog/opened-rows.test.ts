@@ -12,7 +12,7 @@ describe('the rows for caches and plugins', () => {
     key: new SealingKey(testKey('other').text).seal({ table: 'keys', column: 'key' }, 'a'),
   }
 
-  it('have no value that is still sealed', () => {
+  it('have no value that is still encrypted', () => {
     expect(() => requireDecrypted(keyring, 'keys', [null, clear, sealed])).to.throw('not in keyring_keys')
     expect(() => checkedDecrypted(keyring, 'keys', sealed)).to.throw('not in keyring_keys')
     expect([checkedDecrypted(keyring, 'keys', clear), checkedDecrypted(keyring, 'keys', null)]).to.deep.equal(
@@ -20,7 +20,7 @@ describe('the rows for caches and plugins', () => {
     )
   })
 
-  it('are not searched for one on a node without keys', () => {
+  it('are not scanned for encrypted values on a node without keys', () => {
     expect(checkedDecrypted(noKeys(), 'keys', sealed)).to.equal(sealed)
   })
 })

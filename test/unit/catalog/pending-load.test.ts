@@ -28,7 +28,7 @@ describe('a pending load', () => {
     return { load, calls }
   }
 
-  it('lets the event loop turn within a chunk', async () => {
+  it('yields to the event loop within a chunk', async () => {
     const { load, calls } = slowLoad()
     let longest = 0
     while (calls.length < ids.length) {

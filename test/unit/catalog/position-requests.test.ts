@@ -1,5 +1,5 @@
-// What those who wait for a position cost: the agent of a node, its real follower and several workers, with a
-// log in memory and a clock that a test moves.
+// The cost of requests that wait for a log position. It uses the agent (main thread) of a node, its real log
+// follower and several workers, with an in-memory log and a manual clock.
 
 import { expect } from 'chai'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
@@ -16,7 +16,7 @@ import { api, entities, settle } from './world.ts'
 
 const patient = new AbortController().signal
 
-/** Above every position, and no two alike. */
+/** Returns a unique position above every position in the log. */
 const future = (n: number) => 1_000_000 + n
 
 describe('AgentCatalog.requestPosition', () => {
@@ -69,7 +69,7 @@ describe('AgentCatalog.requestPosition', () => {
     })
     await Promise.all(workers.map(({ ready }) => ready))
     log.reads = 0
-    /** Lets time go on in small steps, and what was sent arrive. */
+    /** Advances the clock in small steps, and delivers the messages in between. */
     const pass = async (ms: number) => {
       for (let passed = 0; passed < ms; passed += 10) {
         clock.advance(10)
@@ -79,7 +79,7 @@ describe('AgentCatalog.requestPosition', () => {
     return { log, catalog, workers, pass, first: workers[0] as WorkerCatalog }
   }
 
-  it('pulls once for all requests that wait for the same position', async () => {
+  it('reads the log once for all requests that wait for the same position', async () => {
     const { log, catalog, workers, pass, first } = await nodeWith(2)
     const { requestPosition } = catalog
     let questions = 0
@@ -97,7 +97,7 @@ describe('AgentCatalog.requestPosition', () => {
     expect(log.reads).to.equal(1)
   })
 
-  it('pulls at most ten times a second for any requested positions', async () => {
+  it('reads the log at most ten times a second for any requested positions', async () => {
     const { log, workers, pass } = await nodeWith(3)
     let asked = 0
     for (let passed = 0; passed < 2000; passed += 10) {
@@ -105,7 +105,7 @@ describe('AgentCatalog.requestPosition', () => {
         const impatient = new AbortController()
         void worker.waitForPosition(future(asked++), impatient.signal)
         void worker.waitForPosition(future(asked++), patient)
-        // Many clients are gone before anything could come of what they asked for.
+        // Many clients disconnect before their position could arrive.
         impatient.abort()
       }
       await pass(10)
@@ -114,7 +114,7 @@ describe('AgentCatalog.requestPosition', () => {
     expect(log.reads).to.be.within(15, 21)
   })
 
-  it('pulls again for a later request, even below the highest requested position', async () => {
+  it('reads the log again for a later request, even below the highest requested position', async () => {
     const { log, pass, first } = await nodeWith(1)
     void first.waitForPosition(future(1), patient)
     await pass(1000)
@@ -128,7 +128,7 @@ describe('AgentCatalog.requestPosition', () => {
     }
   })
 
-  it('does not pull without waiting requests', async () => {
+  it('does not read the log without waiting requests', async () => {
     const { log, pass, first } = await nodeWith(1)
     const { position } = log.append('create')
     await first.waitForPosition(position, patient)

@@ -1,4 +1,6 @@
-// Programs of writes, lookups and faults, run against the real agent, links and two workers.
+// Random programs (sequences of writes, lookups and injected faults) for model-based tests of the catalog.
+// They run against the real agent (main thread), its links and two workers. They use few keys and rows, so
+// that events, cache fills and lookups collide.
 
 import { expect } from 'chai'
 import fc from 'fast-check'
@@ -40,7 +42,7 @@ const write = fc.record({
   id: ids,
   key,
 })
-/** One step of a program, whatever it is. */
+/** Generates any step of a program. */
 export const step = fc.oneof(
   often(5, { do: fc.constant('write' as const), writes: fc.array(write, { minLength: 1, maxLength: 3 }) }),
   often(5, { do: fc.constant('apply' as const), count: fc.integer({ min: 1, max: 3 }) }),
@@ -71,8 +73,8 @@ export const copyStep = fc.oneof(
   often(1, { do: fc.constant('replace' as const), worker: fc.nat(1) }),
 )
 
-/** Such steps after which what is planted before them is still there to be found. */
-export const calmStep = step.filter(({ do: what }) => !['refuse', 'purge', 'rewind'].includes(what))
+/** Steps that do not remove a corruption that was injected before them. */
+export const nonClearingStep = step.filter(({ do: what }) => !['refuse', 'purge', 'rewind'].includes(what))
 
 export type Step = typeof copyStep extends fc.Arbitrary<infer S> ? S : never
 
@@ -91,24 +93,22 @@ const targetOf = (many: boolean, n: number): Target =>
     ? { entity: plugin, lookup: byApi, values: [uuid(n), null] }
     : { entity: credential, lookup: byKey, values: [`k${n}`] }
 
-/** All that a program looks up. */
+/** All lookups that a program can make. */
 export const allTargets = [1, 2, 3].flatMap((n) => [targetOf(true, n), targetOf(false, n)])
 
 interface RunningWorker {
   readonly worker: WorkerCatalog
   readonly link: AgentLink
-  /** The agent's. */
+  /** The agent's end of the link. */
   readonly end: LinkEnd
-  /** By table. */
+  /** The projection of each table. */
   readonly projections: Readonly<Record<string, RecordingProjection>>
 }
 
 /** Every thread has all APIs, and all plugins without a consumer. */
 export const projected: readonly Table[] = [api, { ...plugin, whole: { unset: 'consumer_id' } }]
 
-/**
- * Runs one program against the real agent, links and two workers, checking every lookup as it is answered.
- */
+/** Runs one program against the real agent, links and two workers, checking every lookup as it resolves. */
 export class Run {
   readonly world: World
   readonly disk = new SteppedCopy()
@@ -116,10 +116,10 @@ export class Run {
   readonly #cacheBytes: number[] = []
   readonly workers: RunningWorker[] = []
   readonly faults: string[] = []
-  /** What the agent has logged as errors. */
+  /** The errors that the agent has logged. */
   readonly errors: string[] = []
   readonly lookups: Promise<void>[] = []
-  /** Undefined when the datastore was refused to it. */
+  /** The results of the consistency checks. Undefined if a check could not read the datastore. */
   readonly audits: Promise<ConsistencyReport | undefined>[] = []
   #preparing = Promise.resolve()
   #histories = 0
@@ -134,7 +134,7 @@ export class Run {
       scope: () => logger,
       error: (sentence, fields) => void this.errors.push(`${sentence} ${JSON.stringify(fields)}`),
     }
-    // An audit waits between batches; here the world goes on by steps, not by time.
+    // A consistency check pauses between batches. Here the simulation advances by steps, not by time.
     const clock = { ...systemClock, sleep: settle }
     const datastore = new Datastore()
     if (copied)
@@ -147,7 +147,7 @@ export class Run {
 
   async start({ evicting = true } = {}) {
     await this.world.follower.load('start')
-    // The second worker evicts entries that the agent knows nothing of. Beside a copy, it always misses.
+    // The second worker evicts entries without notifying the agent. With a local copy, it always misses.
     this.#cacheBytes.push(1_000_000, evicting ? 6_000 : 1_000_000)
     if (this.#copy) this.#cacheBytes[1] = 100
     for (const n of [0, 1]) await this.#startWorker(n)
@@ -198,7 +198,7 @@ export class Run {
         return this.#look(step.worker, targetOf(step.many, step.key))
       case 'answer': {
         const question = datastore.questions.splice(step.nth % (datastore.questions.length || 1), 1)[0]
-        // A primary never answers with less than was committed when it was asked; any replica may.
+        // A primary never returns less than was committed when the read was sent, but a replica may.
         const least = question?.source === 'primary' ? question.sent : 0
         const position = Math.max(least, datastore.head.position - step.age)
         return await question?.answer(this.#boundary(Math.min(position, datastore.head.position)))
@@ -223,7 +223,8 @@ export class Run {
         await settle()
         const { batches, commits } = this.disk
         const batch = batches.shift()
-        // The stamp must protect even from a copy of another history, if that is complete.
+        // The stamp (log position and digest) must protect even against a copy of another history, if that is
+        // complete.
         const complete = commits.filter(({ state }) => state.entities.every(({ isComplete }) => isComplete))
         const files = {
           before: batch?.file,
@@ -247,7 +248,7 @@ export class Run {
     }
   }
 
-  /** Everything answered and applied; then every lookup of every worker must equal the table. */
+  /** Completes all reads and applies all events. Then every lookup of every worker must match the table. */
   async finish() {
     const { datastore, follower, catalog } = this.world
     datastore.answers = () => undefined
@@ -265,10 +266,10 @@ export class Run {
         const rows = [...(projections[entity.name]?.byId.values() ?? [])]
         expect(rows).to.have.deep.members([...datastore.projectedAt(position, entity)])
       }
-      // What is still in memory first, and then what has to be asked for.
+      // Checks the cached entries first, and then those that have to be loaded.
       for (const target of allTargets) {
         const truth = datastore.truthAt(position, target.entity, target.lookup, target.values)
-        expect(await ask(worker, target)).to.deep.equal(truth)
+        expect(await lookUp(worker, target)).to.deep.equal(truth)
       }
     }
     for (const entity of projected) {
@@ -276,12 +277,12 @@ export class Run {
     }
     expect(this.faults).to.deep.equal([])
     expect(this.errors.filter((line) => line.includes('contradicts an event'))).to.deep.equal([])
-    // It may wait to be loaded again, or not be there at all.
+    // The entry may be waiting for a reload, or be missing.
     const { inUse, keys } = catalog.filter
     if (inUse) expect(keys).to.equal(datastore.rowsAt(position, credential).length)
   }
 
-  /** As if the agent had told the worker so. */
+  /** Delivers a message to a worker as if the agent had sent it. */
   post(index: number, message: CatalogMessage): void {
     const { end } = this.workers[index] as RunningWorker
     end.port.postMessage(message)
@@ -313,7 +314,8 @@ export class Run {
   }
 
   /**
-   * No lookup that starts after n was applied may answer with less than n, nor with what is not applied yet.
+   * A lookup that starts after position n was applied must return neither data older than n, nor data that is
+   * not applied yet.
    */
   #look(index: number, target: Target) {
     const { catalog } = this.world
@@ -328,7 +330,7 @@ export class Run {
         this.faults.push(`${target.values[0]} was never ${JSON.stringify(value)} from ${from} to ${to}`)
       }
     }
-    const answer = ask(worker, target)
+    const answer = lookUp(worker, target)
     if (!(answer instanceof Promise)) return check(answer)
     const checked = answer.then(check, (error) => {
       if (codeOf(error) !== 'unknown') this.faults.push(String(error))
@@ -355,12 +357,12 @@ export class Run {
 
   #writeOf({ what, id, key }: { what: string; id: number; key: number }): Write {
     const revision = ++this.#revision
-    // One name for one row: a credential's key is unique, so each id has its own ones.
+    // A credential's key is unique, so each id has its own set of keys.
     if (what === 'api') return create(api, rowOf(id, { name: `api ${key}`, revision }))
     if (what === 'plugin')
       return create(
         plugin,
-        // Now of one API, now of all.
+        // The plugin alternates between one API and all APIs.
         rowOf(id + 10, {
           name: `p${id}`,
           consumer_id: revision % 5 === 0 ? uuid(key) : null,
@@ -390,13 +392,13 @@ export class Run {
     const to = this.#boundary(datastore.head.position - back)
     this.#histories++
     datastore.rewind(to, `history ${this.#histories}`)
-    // Reads that were sent before are answered by what is there now.
+    // Reads that were sent earlier return the current data.
     await follower.load('other-history').catch(() => undefined)
     await follower.loaded()
   }
 }
 
-export function ask(worker: WorkerCatalog, { entity, lookup, values }: Target) {
+export function lookUp(worker: WorkerCatalog, { entity, lookup, values }: Target) {
   const view = worker.view()
   return lookup.many ? view.many(entity, lookup, ...values) : view.one(entity, lookup, ...values)
 }

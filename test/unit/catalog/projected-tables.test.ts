@@ -5,11 +5,11 @@ import { ProjectedTables } from '../../../src/catalog/projected-tables.ts'
 import { uuid } from './world.ts'
 
 describe('ProjectedTables', () => {
-  it('keeps equal values once, also those of changed rows', () => {
+  it('stores equal values only once, including those of changed rows', () => {
     const tables = new ProjectedTables()
     const tags = { a: ['a'], b: ['b'] }
     const make = (id: number, tag: 'a' | 'b') => ({ id: uuid(id), tags: tags[tag], text: '["a"]' })
-    // What a single row of a part has stays as it is.
+    // A value that only one row of a chunk has is not shared.
     for (const first of [1, 5]) {
       const part = [make(first, 'a'), make(first + 1, 'b'), make(first + 2, 'b'), make(first + 3, 'a')]
       for (const packed of packRows('routes', part)) tables.add(packed.entity, tables.unpack(packed))

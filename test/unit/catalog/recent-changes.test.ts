@@ -6,7 +6,7 @@ import { chanceFor, whole } from '../../simulation/chance.ts'
 const stampAt = (position: number) => ({ position, digest: `d${position}` })
 
 describe("a worker's window of recent changes", () => {
-  it('never calls a touched key unchanged, and reaches back 500 single writes', () => {
+  it('never reports a changed key as unchanged, and remembers the last 500 single writes', () => {
     const random = chanceFor(1, 'window')
     const recent = new RecentChanges(stampAt(0))
     const touchedAt = new Map<string, number>()

@@ -61,7 +61,7 @@ describe('AgentCatalog.revalidate', () => {
     expect((await found).isStale).to.equal(true)
   })
 
-  it('purges once more, after a second, for all joins that follow a purge', async () => {
+  it('purges only once more, after a second, for all joins that follow a purge', async () => {
     const { catalog, clock, purges, datastore, follower } = await loaded()
     catalog.revalidate()
     expect(purges).to.deep.equal([3])
@@ -123,7 +123,7 @@ describe('AgentCatalog.revalidate', () => {
     const { catalog, datastore, follower, changes } = await loaded()
     const scan = datastore.scan.bind(datastore)
     const [asked, told] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    // The load's question comes late to the datastore, and the answer to the other one late from there.
+    // The load's query reaches the datastore late, and the result of the other query returns late.
     datastore.scan = async (tables, take) => {
       datastore.scan = async (tables, take) => {
         const found = await scan(tables, take)
@@ -198,7 +198,7 @@ describe('AgentCatalog.revalidate', () => {
   })
 })
 
-/** Lets a check end that pauses between its reads. */
+/** Advances the clock until a check that pauses between its reads has finished. */
 async function elapse(clock: ManualClock): Promise<void> {
   for (let n = 0; n < 20; n++) {
     clock.advance(1)

@@ -12,7 +12,7 @@ import { type Datastore, settle } from './world.ts'
 export interface Batch {
   /** The copy when the batch arrived. */
   readonly file: CopyFile
-  /** Replies from `file`, by default the newest. Null stands for a damaged one. */
+  /** Replies from `file`, by default the newest. Null simulates a damaged file. */
   reply(file?: CopyFile | null): Promise<void>
 }
 
@@ -22,7 +22,7 @@ export class SteppedCopy implements CopyStorage {
   readonly batches: Batch[] = []
   /** Every state that was committed, of any copy and history. */
   readonly commits: CopyFile[] = []
-  /** The lookups that readers have been asked for. */
+  /** The lookups that readers have received. */
   asked = 0
   readonly #calls: (() => void)[] = []
   readonly #ports: MessagePort[] = []
@@ -88,19 +88,19 @@ export class SteppedCopy implements CopyStorage {
     return settle()
   }
 
-  /** Runs all that waits, and all that follows. */
+  /** Runs all waiting calls, and all calls that follow from them. */
   resume(): void {
     this.isAutomatic = true
     for (const call of this.#calls.splice(0)) call()
     for (const batch of this.batches.splice(0)) void batch.reply()
   }
 
-  /** A new process knows nothing of the last one's successor. */
+  /** Drops the half-built next copy, as a restart of the process does. */
   dropSuccessor(): void {
     this.#successor = undefined
   }
 
-  /** As if the readers had ended. */
+  /** Simulates the exit of the reader threads. */
   closeReaders(): void {
     for (const port of this.#ports.splice(0)) port.close()
   }

@@ -15,8 +15,8 @@ import {
   create,
   credential,
   makeWorld,
+  type PendingRead,
   plugin,
-  type Question,
   remove,
   rowOf,
   settle,
@@ -72,9 +72,9 @@ describe('WorkerCatalog', () => {
     const connected = connect(world)
     open.push(connected.link, connected.worker)
     await connected.worker.ready
-    const next = async (): Promise<Question> => {
+    const next = async (): Promise<PendingRead> => {
       await until(() => world.datastore.questions.length > 0, { pause: settle })
-      return world.datastore.questions.shift() as Question
+      return world.datastore.questions.shift() as PendingRead
     }
     const ask = () => {
       world.datastore.answers = undefined
@@ -230,7 +230,7 @@ describe('WorkerCatalog', () => {
     expect(findKey('k8')).to.include({ id: uuid(9) })
   })
 
-  it('answers lookups that wait during a reset from the new history', async () => {
+  it('resolves lookups that wait during a reset from the new history', async () => {
     const { datastore, follower, findKey, ask, next } = await loaded()
     datastore.commit(create(credential, cred(1, 'k')))
     follower.apply()

@@ -1,5 +1,5 @@
-// A datastore, its log and whoever follows it, as far as the catalog can tell, for tests that decide
-// themselves when an answer arrives and how old it is.
+// A fake datastore, event log and log follower for catalog tests, which decide when each read returns and how
+// old its result is.
 
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
@@ -41,39 +41,39 @@ export interface Write {
   readonly schema?: number
 }
 
-/** A read that was sent and not answered. */
-export interface Question {
+/** A read that was sent and has not returned yet. */
+export interface PendingRead {
   readonly source: ReadSource
   readonly key: string
-  /** The head when it was sent: below it no primary answers. */
+  /** The head of the log when the read was sent. A primary never returns an older state. */
   readonly sent: Position
-  /** Answers with what the datastore held at that position, by default the newest. */
+  /** Returns the datastore's content at that position, by default the newest. */
   answer(position?: Position): Promise<void>
   fail(error: unknown): Promise<void>
 }
 
 type Tables = ReadonlyMap<string, Row>
 
-/** Lets everything that was resolved by now run. */
+/** Waits until all callbacks of resolved promises have run. */
 export function settle(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
 /** A datastore whose every state is kept, by position. */
 export class Datastore implements StampedReader {
-  /** By position; a transaction of several events shares its last state. */
+  /** The state at each position. All events of a transaction share its final state. */
   #states: Tables[] = [new Map()]
   #events: LogEvent[] = [eventOf(0, 0, 'genesis', { entity: 'log', operation: 'genesis' })]
   #history = 'first'
-  readonly questions: Question[] = []
-  /** When set, every read is answered at once, or fails with what this returns. */
+  readonly questions: PendingRead[] = []
+  /** When set, every read returns at once, or fails with what this returns. */
   answers: (() => Error | undefined) | undefined = () => undefined
   scanFails: Error | undefined
-  /** What the replica answers under a key instead of what is there, as a fault would. */
+  /** Wrong rows that the replica returns for a key, to simulate corruption. */
   readonly lies = new Map<string, readonly Row[]>()
-  /** Whether it is known not to answer. */
+  /** True if the datastore is known to be unreachable. */
   isUnreachable = false
-  /** Whether a replica answers while the primary is away. */
+  /** Whether a replica responds while the primary is unreachable. */
   hasReplica = false
 
   get head(): Stamp {
@@ -101,14 +101,14 @@ export class Datastore implements StampedReader {
     return this.#events.length - 1
   }
 
-  /** Another history: the log goes on differently after `position`. */
+  /** Starts another history, as a restore does: the log continues differently after `position`. */
   rewind(position: Position, history: string): void {
     this.#events.length = position + 1
     this.#states.length = position + 1
     this.#history = history
   }
 
-  /** As if the event had got lost on its way, and nobody noticed. */
+  /** Simulates an event that is lost without being noticed. */
   hide(position: Position): void {
     const event = this.#events[position] as LogEvent
     const change = { ...JSON.parse(event.body), entity: 'unheard of' }
@@ -130,7 +130,7 @@ export class Datastore implements StampedReader {
     return this.rowsAt(position, entity).filter((row) => isProjected(entity, row))
   }
 
-  /** What a lookup must answer at a position: a row or null, or a list. */
+  /** The expected result of a lookup at a position: a row or null, or a list. */
   truthAt(position: Position, entity: Table, lookup: Lookup, values: readonly (string | null)[]) {
     const rows = this.#matching(position, entity, lookup, values)
     return lookup.many ? rows : (rows[0] ?? null)
@@ -184,7 +184,7 @@ export class Datastore implements StampedReader {
     read: (position: Position) => readonly Row[],
   ): Promise<Stamped<readonly Row[]>> {
     const { promise, resolve, reject } = Promise.withResolvers<Stamped<readonly Row[]>>()
-    const question: Question = {
+    const question: PendingRead = {
       source,
       key,
       sent: this.head.position,
@@ -215,7 +215,7 @@ export class Datastore implements StampedReader {
   }
 }
 
-/** Follows the log when told to, or when something must be reached. */
+/** A fake log follower, which applies events on demand, or when a caller waits for a position. */
 export class Follower implements LogFollower {
   readonly #datastore: Datastore
   readonly #waiters: { position: Position; resolve: () => void }[] = []
@@ -232,8 +232,8 @@ export class Follower implements LogFollower {
   }
 
   /**
-   * One load after the other. Fails when another history is found meanwhile: then the next load is wanted
-   * already.
+   * Runs loads one after the other. A load fails if another history is detected meanwhile, in which case the
+   * next load is already requested.
    */
   load(reason: string): Promise<void> {
     const load = this.#loads.then(async () => this.#advance(await this.catalog.load(reason)))
@@ -245,7 +245,7 @@ export class Follower implements LogFollower {
     this.#advance(await this.catalog.loadFromCopy())
   }
 
-  /** Resolves once nothing is to be loaded any more. */
+  /** Resolves once no load is pending. */
   async loaded(): Promise<void> {
     for (let seen: unknown; seen !== this.#loads; ) {
       seen = this.#loads
@@ -325,7 +325,7 @@ export function makeWorld({
   return { datastore, follower, catalog }
 }
 
-/** A row with an id and a time of creation made of a small number, and `more`. */
+/** Returns a row whose id and creation time are derived from a small number, with the fields of `more`. */
 export function rowOf(n: number, more: Row): Row {
   return { id: uuid(n), created_at: 1_700_000_000_000 + (n % 3) * 1000, ...more }
 }

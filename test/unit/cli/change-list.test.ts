@@ -3,7 +3,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { planLines } from '../../../src/cli/config/change-list.ts'
 import type { ConfigurationReport } from '../../../src/reports/configuration-change.ts'
 
-describe('the line of a new route', () => {
+describe('the line for a new route in a printed plan', () => {
   function lineOf(route: JsonObject): string | undefined {
     const fields = Object.fromEntries(
       Object.entries(route).map(([name, value]) => [name, { old: null, new: value }]),
@@ -12,7 +12,7 @@ describe('the line of a new route', () => {
     return planLines({ changes } as unknown as ConfigurationReport, (_, text) => text)[0]?.replace(/ +/g, ' ')
   }
 
-  it('names the path of requests, or the names and addresses of connections', () => {
+  it('shows the path of an HTTP route, or the server names and addresses of a stream route', () => {
     expect(lineOf({ protocols: ['https'], paths: ['/a'], service: 's' })).to.equal('+ route r /a, to s')
     const addresses = { destinations: [{ port: 5432 }], sources: [{ ip: '10.0.0.0/8', port: null }] }
     expect(lineOf({ protocols: ['tcp', 'tls'], snis: ['db.example'], ...addresses, service: 's' })).to.equal(

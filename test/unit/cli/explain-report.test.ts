@@ -44,9 +44,9 @@ const nothing = { target: null, url: null }
 
 const admin = 'http://127.0.0.1:8002'
 
-function shown(told: RequestExplanation, given: object = {}): string {
+function shown(explanation: RequestExplanation, given: object = {}): string {
   const stream = Object.assign(new PassThrough(), given)
-  return explanationLines(told, { paint: paintFor(stream), width: widthOf(stream), admin }).join('\n')
+  return explanationLines(explanation, { paint: paintFor(stream), width: widthOf(stream), admin }).join('\n')
 }
 
 describe('the output of troop explain', () => {
@@ -63,7 +63,7 @@ Came close
   shop-fallback  its path /v1 is shorter`)
   })
 
-  it('names the target of an upstream, and the unhealthy ones', () => {
+  it('shows the target of an upstream, and the unhealthy ones', () => {
     const targets = ['192.0.2.141:8080', '192.0.2.142:8080'].map((address, i) => ({
       address,
       isHealthy: i === 0,
@@ -73,7 +73,7 @@ Came close
     )
   })
 
-  it('names the plugin that refuses the request, and what is not reached', () => {
+  it('shows the plugin that rejects the request, and the steps that are not reached', () => {
     const refused = {
       ...served,
       ...nothing,
@@ -105,7 +105,7 @@ Came close
     curl -d group=partners http://127.0.0.1:8002/consumers/acme-mobile/acls`)
   })
 
-  it('lists what came close to a request that no route takes', () => {
+  it('lists near misses for a request that matches no route', () => {
     const unmatched = {
       ...served,
       ...nothing,
@@ -128,7 +128,7 @@ Came close
   legacy-shop  takes the host shop.example.com`)
   })
 
-  it('says "probably" if a plugin cannot tell its answer', () => {
+  it('prints "probably" if a plugin cannot predict its response', () => {
     const lines = shown({
       ...served,
       route: null,
@@ -139,7 +139,7 @@ Came close
     expect(lines[3]).to.equal('  badge    runs, its answer is not known beforehand')
   })
 
-  it('says why a plugin cannot tell its answer', () => {
+  it('explains why a plugin cannot predict its response', () => {
     const plugins = [{ ...plugin('badge', 'unknown'), reason: 'it needs the body' }]
     expect(shown({ ...served, plugins })).to.include('not known beforehand: it needs the body\n')
   })

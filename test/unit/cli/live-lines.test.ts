@@ -70,7 +70,7 @@ describe('live lines', () => {
     expect(screen.text).to.equal('kl\n')
   })
 
-  it('are only counted if the screen is full', () => {
+  it('are cut off with a count of the rest if the screen is full', () => {
     const { screen, lines } = on({ columns: 40, rows: 4 })
     lines.show(['a', 'b', 'c', 'd', 'e'])
     expect(screen.text).to.equal('a\nb\n… and 3 more\n')

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { localTime, parseMoment } from '../../../src/cli/config/moment.ts'
 
-describe('moments on the command line', () => {
+describe('points in time on the command line', () => {
   const nowMs = new Date(2026, 2, 10, 15, 0, 0).getTime()
   const local = (day: number, ...time: number[]) => new Date(2026, 2, day, ...time).toISOString()
 
@@ -20,14 +20,14 @@ describe('moments on the command line', () => {
       expect(parseMoment(text, nowMs), text).to.equal(moment)
   })
 
-  it('takes a printed time for the end of its second, so that it includes its change', () => {
+  it('interprets a printed time as the end of its second, so that it includes its change', () => {
     for (const day of [1, 10]) {
       const printed = localTime(Date.parse(local(day, 9, 5, 7, 300)), nowMs)
       expect(parseMoment(printed, nowMs)).to.equal(local(day, 9, 5, 7, 999))
     }
   })
 
-  it('reads no file name and no impossible time', () => {
+  it('rejects file names and impossible times', () => {
     for (const text of [
       '',
       '-',

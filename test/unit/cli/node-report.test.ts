@@ -33,8 +33,8 @@ const view = {
   },
 }
 
-describe('the node on a terminal', () => {
-  it('is described after its start by its name and addresses', () => {
+describe('the status of a node on a terminal', () => {
+  it('shows its name and addresses after the start', () => {
     expect(startedLines(view, '/etc/troop/troop.yml')).to.deep.equal([
       'gw-ams-1 is serving. 1 of 1 nodes agree.',
       '',
@@ -46,7 +46,7 @@ describe('the node on a terminal', () => {
     ])
   })
 
-  it('says whether it has every change', () => {
+  it('shows whether the node has every change', () => {
     expect(statusReport(view, '/etc/troop/troop.yml', '/var/lib/troop/logs/troop.log')).to.deep.equal([
       'gw-ams-1 is serving and is up to date.',
       '',
@@ -61,7 +61,7 @@ describe('the node on a terminal', () => {
     expect(statusReport(late, undefined, 'x')[0]).to.equal('gw-ams-1 is serving; it is missing 4 changes.')
   })
 
-  it('names the control plane of a data plane, and claims no cluster of one', () => {
+  it('shows the control plane of a data plane, and does not call it a single-node cluster', () => {
     const linked = { ...view, status: { ...view.status, link: { carrier: 'cp_192.0.2.1:7946_0c' } } }
     expect(startedLines(linked, undefined)[0]).to.equal(
       'gw-ams-1 is serving. It is a data plane, linked to cp_192.0.2.1:7946.',
@@ -69,12 +69,12 @@ describe('the node on a terminal', () => {
     expect(statusReport(linked, undefined, 'x')).to.include('  linked to  cp_192.0.2.1:7946')
   })
 
-  it('does not claim every change for a data plane that has just lost its link', () => {
+  it('does not report a data plane as up to date just after it has lost its link', () => {
     const cutOff = { ...view, status: { ...view.status, link: { failure: { message: 'refused' } } } }
     expect(statusReport(cutOff, undefined, 'x')[0]).to.include('it may be missing changes')
   })
 
-  it('says since when a node on its copy has not confirmed its state', () => {
+  it('shows since when a node that runs from its local copy has not confirmed its state', () => {
     const status = { ...view.status, copy: { state: 'complete', resumedMs: 50_000 } as const }
     const members = [{ ...member, lag: null, freshnessMs: 45_000, copy: status.copy }]
     const cutOff = { status, cluster: { ...view.cluster, members } }

@@ -1,4 +1,4 @@
-// What `troop tail` and `troop failures` print of requests.
+// The lines that `troop tail` and `troop failures` print for requests.
 import { expect } from 'chai'
 import { sortByEndTime, tailLine, truncationNotice } from '../../../src/cli/requests/request-lines.ts'
 import { recordOf } from '../../../src/proxy/stats/ended-request.ts'
@@ -11,7 +11,7 @@ const recordAt = (node: string, ...request: Parameters<typeof endedRequest>) => 
 })
 
 describe('the lines of requests', () => {
-  it('end with the id of each error, also of one without a reason', () => {
+  it('end with the id of each error, even of an error without a reason', () => {
     const lineOf = (status: number, reason?: string) =>
       tailLine(
         loggedRequestOf(recordAt('a', status, 'orders', { requestId: 'f0', reason })),
@@ -39,7 +39,7 @@ describe('the lines of requests', () => {
     expect(sortByEndTime([quick, slow]).map(({ status }) => status)).to.deep.equal([502, 504])
   })
 
-  it('say when a node has listed as many as it may', () => {
+  it('show when a node has reached its limit of listed requests', () => {
     const list = (count: number, node: string) => Array(count).fill(recordAt(node, 502))
     expect(truncationNotice([...list(99, 'a'), ...list(99, 'b')])).to.equal(undefined)
     expect(truncationNotice([...list(1, 'a'), ...list(100, 'b')])).to.include('at most 100')

@@ -27,7 +27,7 @@ describe('a new shared certificate', () => {
     expect(parsed.checkPrivateKey(createPrivateKey(await readFile(key)))).to.equal(true)
   })
 
-  it('is valid for its days, and already for a clock that is behind', async () => {
+  it('is valid for the requested days, even on a clock that is behind', async () => {
     const end = await writeSharedPair(cert, key, 7)
     const { validFromDate, validToDate } = new X509Certificate(await readFile(cert))
     expect(validFromDate.getTime()).to.be.below(Date.now() - 30 * 60_000)

@@ -78,7 +78,7 @@ describe('the cluster query', () => {
     })
   })
 
-  it('believes a data plane neither the head nor an Admin API, and lists one whose report is invalid', async () => {
+  it('trusts neither the log head nor the Admin API address that a data plane reports, and still lists one whose report is invalid', async () => {
     const load = { adminUrl: 'https://other.test', proxyPort: 80, openRequests: 0, requests: 0, errors: 0 }
     const reports: Record<string, unknown> = {
       'ahead_data-plane_1': { ...deps.report(), position: 1000, load },
@@ -95,7 +95,7 @@ describe('the cluster query', () => {
     expect(members[1]?.load).to.deep.equal({ ...load, adminUrl: null })
   })
 
-  it('counts the nodes of the last read after a second if the registry hangs', async () => {
+  it('falls back to the previously read nodes after a second if the registry hangs', async () => {
     const clock = new ManualClock()
     const reads = [Promise.resolve(rows)]
     const roster = rosterWith({ clock, rows: () => reads.pop() ?? new Promise(() => {}) })
@@ -119,7 +119,7 @@ describe('the cluster query', () => {
     expect(namesOf(roster)).to.include('expired')
   })
 
-  it('counts a node that was removed by force until it refuses requests', () => {
+  it('counts a node that was removed by force until it stops serving requests', () => {
     const clock = new ManualClock()
     const roster = rosterWith({ clock })
     const forced = { name: 'dead', status: 'left', life: 1, forced_at: 'now', refuses_after_ms: 5000 }
@@ -129,7 +129,7 @@ describe('the cluster query', () => {
     expect(namesOf(roster)).to.deep.equal(['self'])
   })
 
-  it('waits for the connection to a node that may answer, except for a report', async () => {
+  it('waits for the connection to a node that may reply, except for a report', async () => {
     const roster = rosterWith({ uptimeMs: () => 0 })
     await roster.read()
     const peers = new Map<string, Pick<Peer, 'call'>>()
@@ -190,7 +190,7 @@ describe('the cluster query', () => {
     expect(await Promise.all([500, 45_000, null].map(lagWithout))).to.deep.equal([0, null, null])
   })
 
-  /** This node is at position 1 and the other one at 5. The reads of the head return `heads` in turn. */
+  /** This node is at position 1 and the other one at 5. The reads of the head return `heads` in order. */
   const positionsAfter = async (heads: number[]) => {
     const both = () => [member('self', 'alive'), member('other', 'alive')]
     const { head, members } = await new ClusterQuery({
@@ -203,7 +203,7 @@ describe('the cluster query', () => {
     return { head, lags: members.map(({ lag }) => lag) }
   }
 
-  it('reports no lag for a node on a longer history than the log, and blames no other node', async () => {
+  it('reports no lag for a node that is ahead of the log, and blames no other node', async () => {
     expect(await positionsAfter([1, 1])).to.deep.equal({ head: 1, lags: [0, null] })
   })
 
@@ -211,7 +211,7 @@ describe('the cluster query', () => {
     expect(await positionsAfter([1, 5])).to.deep.equal({ head: 5, lags: [4, 0] })
   })
 
-  it('reports that lag of 0 all the same if it is told to assume it', async () => {
+  it('reports a lag of 0 without the datastore if it is configured to assume no lag', async () => {
     const query = new ClusterQuery({
       ...deps,
       assumesNoLag: true,

@@ -31,7 +31,7 @@ describe('the rotation of the cluster key', () => {
     saves = 0
     renewals = 0
     logged = []
-    // The peer agrees to everything, but is connected only while the first key is accepted.
+    // The peer acknowledges everything, but is connected only while the first key is accepted.
     ask = async (_method, params) => {
       sent.push(params)
       return new Map([['peer', accepted.includes(own) ? { value: null } : { error: 'no connection' }]])
@@ -69,13 +69,16 @@ describe('the rotation of the cluster key', () => {
     await setImmediate()
   }
 
-  it('sends no key, and does not believe a node that answers only with the former one', async () => {
+  it('never sends the key itself, and does not confirm a node that is reachable only with the previous key', async () => {
     expect(await rotation.rotate()).to.deep.equal({ confirmed: [], lagging: ['peer'] })
     expect(accepted).to.deep.equal([stored])
     expect(JSON.stringify(sent)).to.not.include(stored)
   })
 
-  /** Rotates beside peers that answer a step if `answers` says so. Returns the steps with their times. */
+  /**
+   * Rotates the key with peers that reply to a step if `answers` returns true. Returns the steps with their
+   * times.
+   */
   async function rotateBeside(names: string[], answers: (name: string, method: string) => boolean) {
     const steps: string[] = []
     ask = async (method) => {
@@ -89,7 +92,7 @@ describe('the rotation of the cluster key', () => {
     return { steps, holders: await rotating }
   }
 
-  it('takes each step once, under the name that released nodes know', async () => {
+  it('runs each step once, under the RPC name that released nodes know', async () => {
     mayRespond = true
     expect(await rotateBeside(['b', 'a'], () => true)).to.deep.equal({
       steps: ['key.read at 0', 'key.reconnect at 0', 'ping at 0', 'key.drop at 0'],
@@ -97,7 +100,7 @@ describe('the rotation of the cluster key', () => {
     })
   })
 
-  it('repeats a step until each node has answered it once', async () => {
+  it('repeats a step until each node has acknowledged it once', async () => {
     mayRespond = true
     const isLost = (name: string, method: string) =>
       method === 'key.read' && (name === 'a') === (clock.now() === 0)
@@ -106,14 +109,14 @@ describe('the rotation of the cluster key', () => {
     expect(holders.confirmed).to.deep.equal(['a', 'b'])
   })
 
-  it('gives a node that knows no steps the time of a heartbeat, and confirms it by a ping', async () => {
+  it('waits one heartbeat for an older node that does not support the steps, and confirms it by a ping', async () => {
     mayRespond = true
     const { steps, holders } = await rotateBeside(['old'], (_, method) => method === 'ping')
     expect(steps.slice(-3)).to.deep.equal(['key.reconnect at 11750', 'ping at 11750', 'key.drop at 11750'])
     expect(holders).to.deep.equal({ confirmed: ['old'], lagging: [] })
   })
 
-  it('names a node that has not dropped the former key', async () => {
+  it('reports a node that has not dropped the previous key', async () => {
     const { steps, holders } = await rotateBeside(
       ['a', 'b'],
       (name, method) => name === 'a' || method !== 'key.drop',
@@ -134,7 +137,7 @@ describe('the rotation of the cluster key', () => {
     const step = async (method: string, secret: string) =>
       rotation.answers[method]?.({ keyId: parseKeys([secret])[0].id })
 
-    it('reads the key from the datastore, reconnects, and only then drops the former one', async () => {
+    it('reads the key from the datastore, reconnects, and only then drops the previous one', async () => {
       stored = other
       await step('key.read', other)
       await step('key.reconnect', other)
@@ -149,7 +152,7 @@ describe('the rotation of the cluster key', () => {
     })
   })
 
-  it('saves and logs a new key once, and nothing for a heartbeat that brings none', async () => {
+  it('saves and logs a new key once, and nothing for a heartbeat without a new key', async () => {
     await find(own, 'gone')
     rotation.onHeartbeat({ credentials: null, state: 'held' })
     expect([stored, accepted, saves, logged]).to.deep.equal([own, [own], 0, []])
@@ -158,7 +161,7 @@ describe('the rotation of the cluster key', () => {
     expect([saves, logged]).to.deep.equal([1, ['info']])
   })
 
-  it('accepts only the key of the new cluster after the id has changed', async () => {
+  it('accepts only the key of the new cluster after the cluster id has changed', async () => {
     const credentials = { id: 'separated', secret: other }
     rotation.onHeartbeat({ credentials, state: 'gone' })
     await setImmediate()
@@ -178,27 +181,27 @@ describe('the rotation of the cluster key', () => {
     expect(accepted).to.deep.equal([stored])
   })
 
-  it('drops the former key after 12 s if no node says so', async () => {
+  it('drops the previous key after 12 s if no node sends that step', async () => {
     await find(other)
     expect(accepted).to.deep.equal([other, own])
     clock.advance(12_000)
     expect(accepted).to.deep.equal([other])
   })
 
-  it('replaces a key that it has retired', async () => {
+  it('generates a new key if the datastore again has a key that it has retired', async () => {
     await find(other)
     await find(own)
     expect(accepted).to.deep.equal([stored, other]).and.not.include(own)
   })
 
   for (const state of ['taken', 'gone'] as const)
-    it(`replaces the key of a dump in which its registration is ${state}`, async () => {
+    it(`generates a new key instead of using that of a restored dump in which its registration is ${state}`, async () => {
       await find(other, state)
       expect(accepted).to.deep.equal([stored, own]).and.not.include(other)
       expect(logged).to.include('warn')
     })
 
-  it('keeps its key beside a malformed one, which a rotation repairs', async () => {
+  it('keeps its key if the stored key is malformed, which a rotation repairs', async () => {
     await find('typed by hand')
     expect([accepted, logged]).to.deep.equal([[own], ['warn']])
     await rotation.rotate()

@@ -11,7 +11,7 @@ describe('a cluster key', () => {
     expect(parseKeys([key])).to.deep.equal([{ id: '6d0f8717f013f62a', secret: bytes }])
   })
 
-  it('is the same without padding, and with a line end', () => {
+  it('is the same without padding, and with a trailing newline', () => {
     for (const text of [key.replaceAll('=', ''), ` ${key}\r\n`])
       expect(parseKeys([text])).to.deep.equal(parseKeys([key]))
   })
@@ -30,7 +30,7 @@ describe('a cluster key', () => {
       'key 2: expected 16 or 32 bytes in base64, got 24',
     ],
   ] as const)
-    it(`is rejected with ${title}, by its number and not its value`, () => {
+    it(`is rejected with ${title}, and the error shows its index but not its value`, () => {
       expect(() => parseKeys([key, text]))
         .to.throw(KeyInvalid, message)
         .with.property('message')

@@ -1,4 +1,5 @@
-// The relays of a carrier and of a writer. Either side can see a new connection that the other does not see.
+// Relays calls from a writing node through a control plane to its data planes. Either side may see a new
+// connection before the other does.
 import { expect } from 'chai'
 import { silentLogger as logger } from '../../../src/base/logs/logger.ts'
 import { RemoteError } from '../../../src/base/rpc/errors.ts'
@@ -45,7 +46,7 @@ function pair() {
 }
 
 describe('the relay', () => {
-  it('learns of a link, and of its end, although the notice was lost', () => {
+  it("detects a data plane's link, and its end, although the notice was lost", () => {
     const { clock, wire, writer, carry } = pair()
     const unheard = <T>(change: () => T) => {
       wire.losesNotices = true
@@ -61,14 +62,14 @@ describe('the relay', () => {
     expect(writer.statusOf(edge)).to.equal(undefined)
   })
 
-  it('calls a data plane over the present connection to its carrier', async () => {
+  it('calls a data plane over the current connection to its control plane', async () => {
     const { writer, reconnect, carry } = pair()
     carry()
     reconnect()
     expect(await writer.peer(edge)?.call('push', {}, 1000)).to.equal('push answered')
   })
 
-  it('returns an error for an answer or an error of a data plane that fills a frame', async () => {
+  it("returns an error if a data plane's reply or error is too large for a frame", async () => {
     const long = 'x'.repeat(frameBytesMax - 20)
     for (const call of [
       async () => long,

@@ -12,7 +12,7 @@ import {
 const self = { name: 'a', life: 5, address: { host: '10.0.0.1', port: 7946 } }
 const other = { name: 'b', life: 7, address: { host: '10.0.0.2', port: 7946 } }
 
-describe('a hello', () => {
+describe('the hello message between nodes', () => {
   const judgement: HelloPolicy = { self, cluster: 'here' }
   const verdict = (said: Partial<Hello>, differently: Partial<HelloPolicy> = {}) =>
     checkHello(hello.parse({ ...encodeHello(other, 'here', 1), ...said }), { ...judgement, ...differently })
@@ -45,13 +45,13 @@ describe('a hello', () => {
     expect(verdict({}, { expected: { name: 'b', life: 6 }, connectedGeneration: 6 })).to.equal(undefined)
   })
 
-  it('is accepted from a node that cannot reach its datastore, or does not name its server', () => {
+  it('is accepted from a node that cannot reach its datastore, or does not identify its Postgres server', () => {
     expect(verdict({}, { instance: 'original' })).to.equal(undefined)
     expect(verdict({ instance: 'original' })).to.equal(undefined)
     expect(verdict({ instance: 'original' }, { instance: 'original' })).to.equal(undefined)
   })
 
-  it('is refused with the reason', () => {
+  it('is rejected with a reason if it does not match this node', () => {
     expect(verdict({ cluster: 'elsewhere' })).to.equal('foreign-datastore')
     expect(verdict({ instance: 'copy' }, { instance: 'original' })).to.equal('foreign-datastore')
     expect(verdict({ protocol: { min: 2, max: 9 } })).to.equal('no-common-protocol')
@@ -63,7 +63,7 @@ describe('a hello', () => {
     expect(verdict({}, { connectedGeneration: 8 })).to.equal('fenced-life')
   })
 
-  it('of an unknown protocol is refused for that, whatever else it contains', () => {
+  it('is rejected for an unknown protocol version, whatever else it contains', () => {
     expect(verdict({ protocol: { min: 2, max: 2 }, cluster: 'elsewhere', name: 'a' })).to.equal(
       'no-common-protocol',
     )

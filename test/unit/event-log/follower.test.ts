@@ -10,7 +10,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { MemoryLog, parts, Recorder } from '../../support/event-log/log.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-describe('the follower', () => {
+describe('the event log follower', () => {
   const followers: Follower[] = []
 
   function follow(log = new MemoryLog()) {
@@ -153,7 +153,7 @@ describe('the follower', () => {
     expect(subscriber.positions()).to.deep.equal([1])
   })
 
-  it('delivers each transaction whole, once and in order, over many pages', async () => {
+  it('delivers each transaction complete, once and in order, over many pages', async () => {
     const { log, subscriber, follower } = await following()
     log.pageTransactions = 2
     for (let i = 0; i < 9; i++) log.append(...Array(i + 1).fill('update'))
@@ -327,7 +327,7 @@ describe('the follower', () => {
     expect(follower.applied()).to.deep.equal(log.at(0))
   })
 
-  it('lets no notification hasten a load that a busy datastore has not finished', async () => {
+  it('does not retry a load earlier for a notification while the datastore is busy', async () => {
     const [log, clock] = [new MemoryLog(), new ManualClock()]
     const subscriber = new Recorder(log)
     const follower = new Follower({ ...parts, clock, log, subscriber })
@@ -403,7 +403,7 @@ describe('the follower', () => {
       return { log, subscriber, follower, pass }
     }
 
-    it('reloads once for a refusal, and only if it lacks events', async () => {
+    it('reloads once after a rejected read, and only if it lacks events', async () => {
       const { log, subscriber, follower, pass } = await failing(refusal)
       await pass(10)
       expect(subscriber.loads).to.deep.equal(['start'])
@@ -413,7 +413,7 @@ describe('the follower', () => {
       expect(follower.applied()).to.deep.equal(head)
     })
 
-    it('reloads and ends a start from the copy, during which nobody polls the head', async () => {
+    it('reloads and completes a start from the local copy, although nothing polls the head during it', async () => {
       const [log, clock] = [new MemoryLog(), new ManualClock()]
       const subscriber = new Recorder(log)
       const follower = new Follower({ ...parts, clock, log, subscriber })
@@ -430,7 +430,7 @@ describe('the follower', () => {
       expect(follower.applied()).to.deep.equal(registration)
     })
 
-    it('reloads ever less often while changes go on', async () => {
+    it('reloads less and less often while changes continue', async () => {
       const { log, subscriber, pass } = await failing(refusal)
       await pass(120, () => log.append('update'))
       expect(subscriber.loads.length - 1).to.be.within(4, 5)
@@ -446,7 +446,7 @@ describe('the follower', () => {
       expect(subscriber.loads).to.deep.equal(['start', 'other-history'])
     })
 
-    it('does not reload for a datastore that is away or busy', async () => {
+    it('does not reload for a datastore that is unreachable or busy', async () => {
       for (const error of [new DatastoreAway(undefined), new NoFreeConnection('none is free')]) {
         const { log, subscriber, pass } = await failing(error)
         log.append('delete')
@@ -455,7 +455,7 @@ describe('the follower', () => {
       }
     })
 
-    it('begins no reload whose trial fails, and goes on applying pushes', async () => {
+    it('begins no reload if a trial read fails, and keeps applying pushes', async () => {
       let trials = 0
       const { log, subscriber, follower, pass } = await failing(refusal, () => Promise.reject(++trials))
       log.append('delete')
@@ -515,7 +515,7 @@ describe('the follower', () => {
       await until(() => follower.applied().digest === log.at(1).digest)
     })
 
-    it('contains what it has applied, and nothing of a lost history at the same positions', async () => {
+    it('recognizes the changes that it has applied, and none of a lost history at the same positions', async () => {
       const { log, follower, subscriber } = await following()
       const lost = log.append('update')
       await follower.waitForPosition(2, 1000)
@@ -534,10 +534,10 @@ describe('the follower', () => {
       expect(follower.contains(next)).to.equal(true)
     })
 
-    it('asks the log about skipped positions, which it may have lost', async () => {
+    it('checks the log for skipped positions, which it may have lost', async () => {
       const { log, follower, subscriber } = await following()
       const applied = follower.applied()
-      // Nobody told this node of it before it was lost, with nothing else.
+      // This node was not notified of the change before the log lost it, and only it.
       const lost = log.append('update')
       log.cut(lost.position)
       const other = log.append('delete')
@@ -549,7 +549,7 @@ describe('the follower', () => {
       expect(held).to.deep.equal([true, false, true])
     })
 
-    it('contains no skipped position while the log is unreachable', async () => {
+    it('does not vouch for a skipped position while the log is unreachable', async () => {
       const { log, follower } = await following()
       const jumped = log.append('update')
       log.append('update')
@@ -609,7 +609,7 @@ describe('the follower', () => {
       log.delay = () => gate.promise
       follower.checkHead(follower.applied(), seen)
       await eventually(() => expect(log.reads).to.be.above(1))
-      // The answer on its way, and all that follow, are of a log that went another way at the same position.
+      // The pending read, and all later ones, come from a log that has diverged at the same position.
       log.cut(2)
       log.append('delete')
       follower.requestPull()

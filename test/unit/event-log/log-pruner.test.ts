@@ -12,7 +12,7 @@ describe('the log pruner', () => {
 
   /**
    * A loop over a log that has `due` events to remove, in steps that take `stepMs`.
-   * @param fraction  chance, the same each time
+   * @param fraction  the fixed value of the random source
    */
   const make = ({ due = 0, stepMs = 1, fraction = 0.5 } = {}) => {
     const clock = new ManualClock()
@@ -33,7 +33,7 @@ describe('the log pruner', () => {
     }
     const random = { uuid: () => '', hex: () => '', fraction: () => fraction }
     prune = new LogPruner({ log, clock, random, logger: silentLogger }, retention)
-    /** Lets time pass, a little at a time, so that what waits for a step's end sees its own time. */
+    /** Advances the clock in small increments, so that code that waits for a step sees the correct time. */
     const pass = async (ms: number) => {
       for (const endMs = clock.monotonic() + ms; clock.monotonic() < endMs; ) {
         clock.advance(50)
@@ -132,5 +132,5 @@ describe('the log pruner', () => {
   })
 })
 
-/** Lets everything happen that waits for nothing but promises. */
+/** Waits until all pending promise callbacks have run. */
 const settle = () => new Promise<void>((resolve) => setImmediate(resolve))

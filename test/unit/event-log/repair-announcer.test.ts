@@ -19,7 +19,7 @@ describe('the announcement of a repair', () => {
       random: systemRandom,
       logger: silentLogger,
     })
-    /** Returns the announcements of that time. */
+    /** Returns the announcements that were made during that time. */
     const pass = async (ms: number) => {
       clock.advance(ms)
       await yieldToEventLoop()

@@ -71,19 +71,19 @@ describe('the comparison of access settings', () => {
       expect(await differences(signIn({}), signIn(changed))).to.deep.equal(['admin_gui_auth_conf'])
   })
 
-  it('tells an empty file of tokens from no token', async () => {
+  it('distinguishes an empty token file from no token', async () => {
     expect(await differences({}, { TROOP_ADMIN_API_TOKENS_FILE: '/dev/null' })).to.deep.equal([
       'admin_api_tokens',
     ])
   })
 
-  it('answers with other digests for another salt, and without a token', async () => {
+  it('replies with different digests for another salt, and without a token', async () => {
     const [one, two] = [await answerOf(usual, { salt: 'a' }), await answerOf(usual, { salt: 'b' })]
     expect(one).to.not.deep.equal(two)
     expect(JSON.stringify(one)).to.not.match(/first|second|third/)
   })
 
-  it('returns only names, without nodes that are silent or do not know a setting', async () => {
+  it('returns only names, without nodes that do not reply or do not know a setting', async () => {
     const replies = new Map<string, NodeReply>([
       ['a', { value: { tokens: '1', later: '1' } }],
       ['c', { value: { tokens: '2' } }],
@@ -96,7 +96,7 @@ describe('the comparison of access settings', () => {
     ])
   })
 
-  it('shortens only the largest group in its sentence', () => {
+  it('shortens only the largest group in its message', () => {
     const groups = ['abcdef', 'ghijk'].map((hosts) => [...hosts].map((host) => `${host}_10.0.0.1:7946_0a1b`))
     expect(describeDifference({ setting: 'enforce_rbac', groups })).to.equal(
       'enforce_rbac differs between the nodes: one value on a, b, c and 3 more nodes; another on g, h, i, j and k',

@@ -152,7 +152,7 @@ describe('invalidations across the cluster', () => {
   })
 
   for (const paused of ['c', 'y'])
-    it(`wait once for the paused node ${paused}, still wait for the others, and wait again once it has caught up`, async () => {
+    it(`wait once for the paused node ${paused}, still wait for the others, and wait for it again once it has caught up`, async () => {
       const node = paused === 'c' ? c : y
       node.inbox = []
       const first = await write(x, 1)
@@ -167,7 +167,7 @@ describe('invalidations across the cluster', () => {
     })
 
   for (const paused of ['c', 'y'])
-    it(`do not give up the distant node that waits for the paused node ${paused}, with queued batches`, async () => {
+    it(`do not stop waiting for the distant node that waits for the paused node ${paused}, with queued batches`, async () => {
       const [node, relay, writer] = paused === 'c' ? [c, a, x] : [y, b, a]
       node.inbox = []
       relay.roundTripMs = 100
@@ -224,7 +224,7 @@ describe('invalidations across the cluster', () => {
     expect(purged()).to.deep.equal([])
   })
 
-  it('purge a node that has missed one, and its data planes, as soon as it reconnects', async () => {
+  it('purge a node that has missed an invalidation, and its data planes, as soon as it reconnects', async () => {
     for (const other of [a, c]) setConnected(b, other, false)
     expect(await write(a, 1)).to.deep.equal({ ms: 0, lacking: [b, y] })
     setConnected(a, b, true)
@@ -232,7 +232,7 @@ describe('invalidations across the cluster', () => {
     expect(purged()).to.deep.equal([b, y])
   })
 
-  it('purge a node that has missed one of a sender that has ended since', async () => {
+  it('purge a node that has missed an invalidation from a sender that has exited since', async () => {
     for (const other of [a, b]) setConnected(c, other, false)
     await write(a, 1)
     setConnected(a, b, false)
@@ -258,7 +258,7 @@ describe('invalidations across the cluster', () => {
     expect([all.every(({ hashes }) => hashes.has(2)), purged()]).to.deep.equal([true, [x]])
   })
 
-  it('purge all nodes if a data plane without a link has had more than it can keep', async () => {
+  it('purge all nodes if a data plane without a link has had more invalidations than it can queue', async () => {
     setControlPlane(x, undefined)
     await Promise.all(Array.from({ length: logMax + 1 }, (_, i) => x.invalidator.publish(i)))
     setControlPlane(x, a)

@@ -1,4 +1,4 @@
-// A shadow run across nodes with scripted workers, and its report in words.
+// A shadow run across nodes with scripted workers, and its printed report.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
 import type { ShadowPlan } from '../../../src/admin/declarative/planning/shadow-plan.ts'
@@ -129,13 +129,13 @@ describe('a shadow run across nodes', () => {
       expect(await outcome()).to.equal(expected)
     })
 
-  it('gives a lagging node the plan and its whole time once it has caught up', async () => {
+  it('gives a lagging node the plan and the full duration once it has caught up', async () => {
     b.position = 6
     clock.after(20_000, () => b.position++)
     expect([await outcome(), b.startedAtMs, clock.now()]).to.deep.equal(['passed', 20_000, 23_000])
   })
 
-  it('keeps the findings of a node that falls silent, whose run expires', async () => {
+  it('keeps the findings of a node that stops replying, whose run expires', async () => {
     b.groups = [groupOf('refused')]
     clock.after(2000, () => Object.assign(b, silence))
     expect([await outcome(), b.order?.patches]).to.deep.equal(['stopped, b silent', 'rows'])
@@ -192,13 +192,13 @@ describe('a shadow run across nodes', () => {
     expect(length).to.equal(250_000)
   })
 
-  it('ends when its caller leaves', async () => {
+  it('ends when its caller disconnects', async () => {
     clock.after(1500, () => leaving.abort())
     await run()
     expect([a.order, b.order, clock.now()]).to.deep.equal([undefined, undefined, 1500])
   })
 
-  it('loses no kind and no request beyond 100 groups, and prints a stopping group first', async () => {
+  it('loses no kind of difference and no request beyond 100 groups, and prints a blocking group first', async () => {
     a.groups = Array.from({ length: 150 }, (_, i) => groupOf('path', `r${i}`))
     b.groups = [groupOf('unauthenticated')]
     const report = await run()
@@ -208,7 +208,7 @@ describe('a shadow run across nodes', () => {
     expect(lines.at(-2)).to.include('92 more')
   })
 
-  it('names silent nodes in words, and does not call their silence harmless', async () => {
+  it('lists unresponsive nodes in its report, and does not treat them as harmless', async () => {
     for (const node of [a, b]) Object.assign(node, silence)
     expect(await words())
       .to.include('0 of 2 nodes')
@@ -216,7 +216,7 @@ describe('a shadow run across nodes', () => {
       .and.include('node-b')
   })
 
-  it('prints the refusing plugin, a rare share and a doubt, but no control character', async () => {
+  it('prints the rejecting plugin, a small share and an uncertain result, but no control character', async () => {
     const group = groupOf('refused')
     const after = { ...group.after, status: 403, plugin: 'acl' }
     a.groups = [{ ...group, after, requests: 0.01, is_certain: false, path: '/\u001b[2J' }]

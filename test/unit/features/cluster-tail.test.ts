@@ -1,4 +1,4 @@
-// A viewer's tail over nodes and workers whose answers get lost, come late or begin anew.
+// Tests `troop tail` over nodes and workers whose replies are lost or late, or that restart.
 import type { ServerResponse } from 'node:http'
 import { PassThrough } from 'node:stream'
 import { expect } from 'chai'
@@ -17,7 +17,7 @@ const settled = () => new Promise((resolve) => setImmediate(resolve))
 
 class FakeNode {
   worker = new RequestWatches()
-  /** Changes what becomes of an answer. */
+  /** Lets a test drop, delay or alter a reply. */
   link = (answer: Promise<unknown>) => answer
   /** The wait for a second worker, which serves nothing. */
   otherWorker: Promise<void> | undefined
@@ -41,7 +41,7 @@ class FakeNode {
   }
 }
 
-describe('a tail of the cluster', () => {
+describe("a live tail of the cluster's requests", () => {
   let clock: ManualClock
   let nodes: Map<string, FakeNode>
   let one: FakeNode
@@ -92,7 +92,7 @@ describe('a tail of the cluster', () => {
     return round
   }
 
-  it('divides 250 records a round among the nodes, and counts the others that fit', async () => {
+  it('divides 250 records a round among the nodes, and counts the other matching requests', async () => {
     const round = await readyView({ status: [500, 599] })
     one.serve(1000, 502)
     one.serve(1000, 200)
@@ -102,7 +102,7 @@ describe('a tail of the cluster', () => {
     expect(await round()).to.deep.equal({})
   })
 
-  it('sends 250 records a round from more nodes than that', async () => {
+  it('sends 250 records a round even if there are more than 250 nodes', async () => {
     while (nodes.size < 300) addNode(`node-${nodes.size}`)
     const round = await readyView()
     for (const node of nodes.values()) node.serve(2)
@@ -110,7 +110,7 @@ describe('a tail of the cluster', () => {
     expect(await round()).to.deep.equal({ 'gap 350': 1 })
   })
 
-  it('counts the requests of a lost answer', async () => {
+  it('counts the requests of a lost reply', async () => {
     const round = await readyView()
     one.serve(7)
     one.link = (answer) => answer.then(() => Promise.reject(new Error('timeout')))
@@ -121,7 +121,7 @@ describe('a tail of the cluster', () => {
     expect(await round()).to.deep.equal({ 'gap 7': 1 })
   })
 
-  it('goes on without a slow node, and tells that its watch has expired meanwhile', async () => {
+  it('continues without a slow node, and reports that its watch has expired meanwhile', async () => {
     const round = await readyView()
     const arrival = Promise.withResolvers<void>()
     one.link = (answer) => arrival.promise.then(() => answer)
@@ -154,7 +154,7 @@ describe('a tail of the cluster', () => {
     expect(await round()).to.deep.equal({ 'request one': 3 })
   })
 
-  it('tells that a worker was replaced, and watches the new one', async () => {
+  it('reports that a worker was replaced, and watches the new one', async () => {
     const round = await readyView()
     one.worker = new RequestWatches()
     expect(await round()).to.deep.equal({ 'node one interrupted': 1 })
@@ -162,7 +162,7 @@ describe('a tail of the cluster', () => {
     expect(await round()).to.deep.equal({ 'request one': 1 })
   })
 
-  it('names nodes that join, leave or answer nonsense', async () => {
+  it('reports nodes that join, leave or send an invalid reply', async () => {
     const round = await readyView()
     addNode('three')
     nodes.delete('two')
@@ -171,7 +171,7 @@ describe('a tail of the cluster', () => {
     expect(await round()).to.deep.equal({})
   })
 
-  it('refuses a ninth viewer until a watch has expired, and leaves no watch or timer', async () => {
+  it('rejects a ninth viewer until a watch has expired, and leaves no watch or timer', async () => {
     nodes.delete('two')
     const others = Array.from({ length: 8 }, () => openTail(() => {}))
     for (const tail of others) tail.poll()
@@ -184,7 +184,7 @@ describe('a tail of the cluster', () => {
     expect([one.worker.isEmpty, clock.pending]).to.deep.equal([true, 0])
   })
 
-  it('asks nobody for a viewer that does not read, and drops it after 30 seconds', async () => {
+  it('polls no node for a viewer that does not read, and drops it after 30 seconds', async () => {
     const response = Object.assign(new PassThrough({ highWaterMark: 1000 }), { writeHead() {} })
     const times = { heartbeatMs: 15_000, stallMs: 30_000 }
     const options = { response: response as unknown as ServerResponse, client: '', openTail }

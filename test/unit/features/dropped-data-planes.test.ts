@@ -9,7 +9,7 @@ describe('the warning about dropped data planes', () => {
   let clock: ManualClock
   let watcher: LogWatcher
   let dropped: DroppedDataPlanes
-  /** The remaining time by name; undefined while Postgres is away. */
+  /** The remaining time by name; undefined while Postgres is unreachable. */
   let stored: Record<string, number> | undefined
 
   beforeEach(() => {
@@ -36,7 +36,7 @@ describe('the warning about dropped data planes', () => {
     return setImmediate()
   }
 
-  it('lists each until it registers again or would have expired', async () => {
+  it('lists each data plane until it registers again or would have expired', async () => {
     stored = { a: 1000, b: 2000, c: 3000 }
     await dropped.start()
     expect(named()).to.deep.equal(['a, b, c'])

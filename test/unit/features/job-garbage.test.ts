@@ -21,7 +21,7 @@ describe('the garbage of a job', () => {
     return collectedAt
   }
 
-  it('is collected whenever the heap exceeds its floor', () => {
+  it('is collected whenever the heap exceeds a minimum size', () => {
     expect(run(21, 0)).to.deep.equal([110, 110, 110])
   })
 

@@ -22,12 +22,12 @@ function reasonsWith(...keys: string[]): string {
 }
 
 describe('the problems of the keyring', () => {
-  it('name a first key that is not the active one, since a new datastore would take it', () => {
+  it('report a first key that is not the active one, since a new datastore would activate it', () => {
     const [first, active] = [testKey('first'), testKey('active')]
     expect(reasonsWith(first.text, active.text)).to.include(`a new database would use ${first.id}`)
   })
 
-  it('name a key that a person has made up, and no random one', () => {
+  it('report a key that a person has made up, but not a random key', () => {
     for (const key of [
       Buffer.alloc(32).toString('base64'),
       'CorrectHorseBatteryStapleProtectsOurGateway',

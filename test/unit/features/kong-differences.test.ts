@@ -63,7 +63,7 @@ describe('the differences from Kong', () => {
 
   it('are not reported for other entities', async () => {
     for (const sample of unaffected) {
-      // A global guard also gets a warning about stream routes.
+      // A global security plugin also gets a warning about stream routes.
       const findings = (await findingsOf(...sample)).filter((text) => !text.startsWith('protocols:'))
       expect(findings, JSON.stringify(sample)).deep.equal([])
     }
@@ -74,7 +74,7 @@ describe('the differences from Kong', () => {
       .not.include('certificate')
   })
 
-  it('name a thousand entities each, and count the rest', () => {
+  it('list a thousand entities each, and count the rest', () => {
     const forecast = newForecast()
     for (let i = 0; i < 5000; i++) forecast.add(entityOf('targets'), { id: `t${i}`, weight: 0 })
     const lines = [...forecast.listDifferences()]

@@ -97,7 +97,7 @@ describe('the metrics of a node', () => {
     const families = metricGroups.flatMap((group) => group.families)
     expect(new Set(families.map(({ name }) => name)).size).to.equal(families.length)
     for (const { name, type } of families) {
-      // Dashboards for Kong ask for these.
+      // Dashboards for Kong query these.
       if (name.startsWith('kong_')) continue
       expect(name).to.match(/^troop(_[a-z]+)+$/)
       if (type === 'histogram') expect(name).to.match(/_seconds$/)
@@ -130,7 +130,7 @@ describe('the metrics of a node', () => {
     }
   })
 
-  it('name the node as GET / does where they have the names of Kong, which have no timers', async () => {
+  it("use the node id of GET / under Kong's metric names, and omit Kong's nginx timers", async () => {
     const metrics = await shown()
     const node_id = nodeIdOf('node-1')
     expect(metrics.value('kong_node_info', { node_id, version: '3.9.3' })).to.equal(1)
@@ -165,7 +165,7 @@ describe('the metrics of a node', () => {
     expect((await shown({ ...away, assumesNoLag: true })).value('troop_log_lag_events')).to.equal(0)
   })
 
-  it('show a node on its copy, and no lag while that is unknown', async () => {
+  it('show that a node runs from its local copy, and no lag while that is unknown', async () => {
     const metrics = await shown({
       applied: 9,
       freshnessMs: 45_000,
@@ -203,7 +203,7 @@ describe('the metrics of a node', () => {
     expect((await shown({ freshnessMs: 0 })).value('troop_freshness_age_seconds')).to.equal(0)
   })
 
-  it('have the usual statuses from the start, and others from their first response', async () => {
+  it('have the common statuses from the start, and others from their first response', async () => {
     const proxy = new ProxyCounters()
     for (const status of [200, 418, 999]) proxy.countResponse(status)
     const metrics = await shown({ proxy })

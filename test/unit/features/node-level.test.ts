@@ -13,7 +13,7 @@ function start() {
 }
 
 describe('the log level of a node', () => {
-  it('holds for other threads until the time of the last call has passed', () => {
+  it('applies to other threads until the timeout of the last call has passed', () => {
     const { clock, level, ofWorker } = start()
     level.override('debug', 1000)
     level.override('debug', 5000)
@@ -35,7 +35,7 @@ describe('the log level of a node', () => {
     expect(level.current).to.equal('warn')
   })
 
-  it('logs both ends of a silence', () => {
+  it('logs the start and the end of an override, even one that silences the log', () => {
     const { clock, level, lines } = start()
     level.override('crit', 1000)
     clock.advance(1000)

@@ -45,18 +45,18 @@ describe('the person behind the claims of a sign-in', () => {
     expect(rolesOf({ groups }, { onlyMappedRoles: true })).to.deep.equal(['admin'])
   })
 
-  it('is told if the issuer has put a reference in place of the groups', () => {
+  it('gets an explanation if the issuer has put a reference in place of the groups', () => {
     expect(decide({ _claim_names: { groups: 'src1' } }))
       .to.have.property('refusal')
       .that.includes('only a reference')
   })
 
-  it('takes a text for one group, whatever it contains', () => {
+  it('has a string claim treated as one group, whatever it contains', () => {
     expect(rolesOf({ groups: 'platform' })).to.deep.equal(['admin'])
     expect(rolesOf({ groups: 'friends of platform' })).to.deep.equal([])
   })
 
-  it('finds groups by a path, and is told if there are none', () => {
+  it('has groups looked up by a claim path, and gets an explanation if there are none', () => {
     const byPath = { groupsClaim: ['realm_access', 'roles'] }
     expect(rolesOf({ realm_access: { roles: ['platform'] } }, byPath)).to.deep.equal(['admin'])
     expect(decide({ groups: ['platform'] }, byPath))
@@ -64,7 +64,7 @@ describe('the person behind the claims of a sign-in', () => {
       .that.includes('did not send any groups in the realm_access.roles claim')
   })
 
-  it('is told how to write a path that has dots, unless a claim has that name', () => {
+  it('gets a hint on how to write a path that has dots, unless a claim has that name', () => {
     const dotted = { groupsClaim: ['realm_access.roles'] }
     expect(decide({ realm_access: { roles: ['platform'] } }, dotted))
       .to.have.property('refusal')
@@ -72,7 +72,7 @@ describe('the person behind the claims of a sign-in', () => {
     expect(rolesOf({ 'realm_access.roles': ['platform'] }, dotted)).to.deep.equal(['admin'])
   })
 
-  it('is not told about dots or references that would not help', () => {
+  it('gets no hint about dots or references if it would not help', () => {
     const none = 'did not send any groups'
     for (const claims of [{ groups: [] }, { _claim_names: { address: 'src1' } }])
       expect(decide(claims)).to.have.property('refusal').that.includes(none)
@@ -84,7 +84,7 @@ describe('the person behind the claims of a sign-in', () => {
       .that.includes('only a reference')
   })
 
-  it('is told which claim is missing', () => {
+  it('gets an error that shows which claim is missing', () => {
     expect(decide({ email: null }))
       .to.have.property('refusal')
       .that.includes('did not send the email claim')
@@ -93,13 +93,13 @@ describe('the person behind the claims of a sign-in', () => {
       .that.includes('did not send the login claim')
   })
 
-  it('is told which setting helps if the issuer does not say whether an address is verified', () => {
+  it('gets a hint about a setting if the issuer does not report whether an email address is verified', () => {
     expect(personOf({ sub: '1', email: ann.email, groups: ['platform'] }, rules))
       .to.have.property('refusal')
       .that.matches(/does not report.*set admin_claim in admin_gui_auth_conf/)
   })
 
-  it('gets the role of a verified address in any letter case, and one name', () => {
+  it('gets the role of a verified email address in any letter case, and one name', () => {
     for (const email_verified of [true, 'true'])
       expect(decide({ email: 'KIM@Example.com', email_verified })).to.deep.include({
         name: 'kim@example.com',
@@ -108,7 +108,7 @@ describe('the person behind the claims of a sign-in', () => {
     expect(rolesOf({ email: '\u212aim@example.com' })).to.deep.equal([])
   })
 
-  it('gets neither a role nor a name from an unverified address', () => {
+  it('gets neither a role nor a name from an unverified email address', () => {
     for (const email_verified of [false, 'false', null]) {
       const claims = { email: 'kim@example.com', email_verified, groups: ['platform'] }
       expect(decide(claims)).to.have.property('refusal').that.includes('not verified')
@@ -116,7 +116,7 @@ describe('the person behind the claims of a sign-in', () => {
     }
   })
 
-  it('never takes a group or another claim for an address, nor an address for a group', () => {
+  it('is never matched by a group or another claim as an email address, nor by an address as a group', () => {
     expect(rolesOf({ groups: ['Kim@example.com', '/kim@example.com'] })).to.deep.equal([])
     expect(rolesOf({ login: 'kim@example.com' }, byLogin)).to.deep.equal([])
     expect(rolesOf({ email: 'ops@example.com' })).to.deep.equal([])
@@ -124,7 +124,7 @@ describe('the person behind the claims of a sign-in', () => {
     expect(rolesOf({ groups: ['ops@example.com'] })).to.deep.equal(['read-only'])
   })
 
-  it('is refused with a name or subject that is missing, long, or not all visible', () => {
+  it('is rejected if the name or subject is missing, too long, or has invisible characters', () => {
     const groups = ['platform']
     const texts = ['', 'a'.repeat(256), 'a\nb', 'a\0', '\x1b[2J', 'a\u202eb', 'a\u3164', '\ud800', 'ann ']
     for (const bad of [...texts, ['ann'], null]) {

@@ -64,7 +64,7 @@ describe('ProblemMonitor', () => {
     expect(ids()).to.deep.equal([])
   })
 
-  it('asks for the values of vaults only on a node that takes traffic', async () => {
+  it('resolves vault values only on a node that serves traffic', async () => {
     tables.gateway_routes = [deadRoute]
     tables.gateway_vaults = [{ id: 'v', name: 'fs', prefix: 'shop', config: {} }]
     tables.gateway_certificates = [{ id: 'c', cert: '{vault://env/only-on-data-planes}' }]
@@ -78,7 +78,7 @@ describe('ProblemMonitor', () => {
     expect(await idsWith([])).to.deep.equal(['r'])
   })
 
-  it('lets changes during a scan count more than the rows that it has read', async () => {
+  it('prefers changes made during a scan to the rows that it has read', async () => {
     const read = Promise.withResolvers<Map<string, Row[]>>()
     suspects = () => read.promise
     const scanned = start()
@@ -92,7 +92,7 @@ describe('ProblemMonitor', () => {
     expect(ids()).to.have.members(['added', 'kept'])
   })
 
-  it('checks the rows in memory while Postgres is away, and the others once it is back', async () => {
+  it('checks the rows in memory while Postgres is unreachable, and the others once it is back', async () => {
     tables.gateway_routes = [deadRoute]
     suspects = () => Promise.reject(new Error('away'))
     await start()
@@ -103,7 +103,7 @@ describe('ProblemMonitor', () => {
     expect(ids()).to.deep.equal(['r', 'p'])
   })
 
-  it('warns 14 days before a certificate ends, and of a short-lived one in the last sixth of its life', async () => {
+  it('warns 14 days before a certificate expires, and of a short-lived one in the last sixth of its lifetime', async () => {
     tables.gateway_certificates = [certificate('long', 365 * dayMs, 14 * dayMs + 2 * hourMs)]
     tables.gateway_ca_certificates = [certificate('short', 6 * dayMs, dayMs + 4 * hourMs)]
     await start()
@@ -115,7 +115,7 @@ describe('ProblemMonitor', () => {
     expect(lines.map(({ fields }) => fields.id)).to.deep.equal(['long', 'short'])
   })
 
-  it('names a plugin for as long as it closes a stream route', async () => {
+  it('reports a plugin for as long as it blocks a stream route', async () => {
     const [guard, limit] = [
       { id: 'guard', name: 'acl', service: 's', config: {} },
       { id: 'limit', name: 'rate-limiting', route: 'r', config: { fault_tolerant: true } },
@@ -142,7 +142,7 @@ describe('ProblemMonitor', () => {
     expect(ids()).to.deep.equal([])
   })
 
-  it('reports a row whose form makes its check fail', async () => {
+  it('reports a row whose shape makes its check fail', async () => {
     tables.gateway_routes = [{ id: 'odd', paths: 7 }, deadRoute]
     await start()
     expect(ids()).to.deep.equal(['r', 'odd'])

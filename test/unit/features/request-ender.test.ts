@@ -8,7 +8,7 @@ const owner: RequestOwner = { kind: 'route', ids: ['7'] }
 const counts = { requests: 1, websockets: 2, connections: 3 }
 
 describe('ending requests on all nodes', () => {
-  it('names the nodes that are silent, too old or not done, and adds up partial counts too', async () => {
+  it('lists the nodes that are unresponsive, too old or not done, and adds up partial counts too', async () => {
     const replies = new Map<string, NodeReply>([
       ['silent', { error: 'it does not answer' }],
       ['done', { value: { ...counts, isComplete: true } }],
@@ -33,7 +33,7 @@ describe('ending requests on all nodes', () => {
     })
   })
 
-  it('asks the nodes within the time limit although Postgres hangs', async () => {
+  it('calls the nodes within the time limit although Postgres hangs', async () => {
     const clock = new ManualClock()
     const asked: unknown[] = []
     const cluster = {
@@ -50,7 +50,7 @@ describe('ending requests on all nodes', () => {
     expect(asked).to.deep.equal([{ owner, position: 9, limitMs: 1000 }])
   })
 
-  it('ends the requests of a node that lacks an earlier change, but does not confirm', async () => {
+  it('ends the requests of a node that lacks an earlier change, but does not report success', async () => {
     const answers = endRequestsHandlers(
       {
         waitForPosition: (position) =>

@@ -2,8 +2,8 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { HealthOverrides } from '../../../src/features/target-health/health-overrides.ts'
 
-describe('the marks of targets', () => {
-  it('are collected for a data plane although one node answers with an invalid list', async () => {
+describe('the manual health overrides of targets', () => {
+  it('are collected for a data plane although one node replies with an invalid list', async () => {
     const mark = { upstream: 'shop', target: 'shop.test:80', isHealthy: false }
     const replies = new Map([
       ['hub', { value: [mark] }],
@@ -13,7 +13,7 @@ describe('the marks of targets', () => {
     expect(await new HealthOverrides({} as never).collect(cluster)).to.deep.equal([mark])
   })
 
-  it('keep a verdict that has overtaken the list of another node', async () => {
+  it('keep a new override that arrived before the older list of another node', async () => {
     const mark = { upstream: 'shop', target: 'shop.test:80' }
     const verdicts: boolean[] = []
     const setHealth = (_target: string, _address: string, isHealthy: boolean) => verdicts.push(isHealthy)

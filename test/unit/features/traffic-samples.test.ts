@@ -10,7 +10,7 @@ describe('traffic samples', () => {
     unrouted: 2 * requests,
   })
 
-  /** Each minute has as many requests to the first route as its number says, and one to the other. */
+  /** In minute n, the first route gets n requests, and the other route gets one. */
   const samplesAfter = (minutes: number) => {
     const samples = new TrafficSamples(0, totalsOf(0))
     let total = 0
@@ -27,7 +27,7 @@ describe('traffic samples', () => {
   const requestsOf = (samples: TrafficSamples, route?: string) =>
     samples.read(route).minutes.map(({ counts }) => requestsIn(counts))
 
-  it('have the requests of each minute, in all and by route', () => {
+  it('have the requests of each minute, in total and by route', () => {
     const { samples } = samplesAfter(3)
     expect(requestsOf(samples)).to.deep.equal([2, 3, 4, 0])
     expect(requestsOf(samples, one)).to.deep.equal([1, 2, 3, 0])
@@ -35,7 +35,7 @@ describe('traffic samples', () => {
     expect(requestsOf(samples, '00000000-0000-0000-0000-000000004000')).to.deep.equal([0, 0, 0, 0])
   })
 
-  it('are summed from the minute of a time on', () => {
+  it('are summed starting with the minute that contains a given time', () => {
     const { seconds, all, unrouted, routes } = samplesAfter(10).samples.readSince(7.5 * minuteMs)
     expect([seconds, requestsIn(all), unrouted]).to.deep.equal([180, 30, 60])
     expect(routes.map(([id, counts]) => [id, requestsIn(counts)])).to.deep.equal([

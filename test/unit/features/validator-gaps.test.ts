@@ -1,10 +1,10 @@
-// When a shadow run has seen enough to judge a validator.
+// Decides whether a shadow run has compared enough requests to evaluate a validator.
 import { expect } from 'chai'
 import { validatorGaps } from '../../../src/features/shadow/validator-gaps.ts'
 import { ShadowTally } from '../../../src/proxy/forecast/shadow-tally.ts'
 import type { ShadowFindings, ValidatedRequests } from '../../../src/reports/shadow-report.ts'
 
-describe('the gaps of a shadow run with a new validator', () => {
+describe('the coverage report of a shadow run with a new validator', () => {
   const plugin = 'oas-validation'
 
   function gapsOf(operations: Partial<ValidatedRequests>[], more: Partial<ShadowFindings> = {}): string[] {
@@ -54,7 +54,7 @@ describe('the gaps of a shadow run with a new validator', () => {
     expect(gapsOf([])).to.deep.equal(['new, which no request reached'])
   })
 
-  it('keeps the number of operations small', () => {
+  it('limits the number of listed operations', () => {
     const tally = new ShadowTally()
     const counts = { plugin, route: 'pay', compared: 1, requests: 1, bodies: 1, skipped: 1 }
     for (let i = 0; i < 300; i++) tally.add({ validated: [{ ...counts, operation: `GET /${i}` }] })

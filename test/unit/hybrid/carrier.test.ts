@@ -1,5 +1,5 @@
-// A real carrier and a real data plane's end, on streams in memory, in front of a datastore that the tests
-// script.
+// The real control plane and data plane ends of a link, on in-memory streams, in front of a scripted
+// datastore.
 
 import { type Duplex, duplexPair } from 'node:stream'
 import { expect } from 'chai'
@@ -90,7 +90,7 @@ async function link(parts: Record<string, unknown> = {}) {
     clock: { sleep: async () => {} },
     ...parts,
   } as never)
-  /** The carrier's ends, and all that it has sent. */
+  /** The control plane's ends of the links, and all that it has sent. */
   const ends: Duplex[] = []
   const sent: Buffer[] = []
   let accept: (stream: Duplex, from: string) => void
@@ -116,7 +116,7 @@ async function link(parts: Record<string, unknown> = {}) {
     markAuthenticated: () => true,
     async stop() {},
   }
-  /** Opens a link that has said hello, and keeps to none of the rules of a data plane. */
+  /** Opens a link that has sent its hello, and obeys none of the rules of a data plane. */
   const client = async () => {
     const stream = open().on('error', () => {})
     const closed = new Promise((resolve) => stream.once('close', resolve))
@@ -159,7 +159,7 @@ async function link(parts: Record<string, unknown> = {}) {
   }
 }
 
-describe('a carrier', () => {
+describe("the control plane's end of data plane links", () => {
   it('passes on the time and the refunds of a count, and accepts the count of an older data plane', async () => {
     const { calls } = await link({ countAll: async (requests: unknown) => requests })
     const refund = { ...counter, at: 1000, forced: -1 }
@@ -167,7 +167,7 @@ describe('a carrier', () => {
     expect(await calls.call('count', [[refund, older]])).to.deep.equal([refund, counter])
   })
 
-  it('refuses calls that are not listed, other tables and columns, and rows of the mesh', async () => {
+  it('rejects unlisted calls, tables and columns, and the rows of mesh nodes', async () => {
     const { calls, written } = await link()
     const member = 'hub_10.0.0.1:7946_1'
     const identity = { name: member, address: '', version: '0.5.0', ttlSeconds: 60, refusesAfterMs: null }
@@ -201,7 +201,7 @@ describe('a carrier', () => {
     expect(written).to.deep.equal(['tickets'])
   })
 
-  it('sends neither the secret of the mesh nor the login of Postgres', async () => {
+  it('sends neither the mesh secret nor the Postgres login', async () => {
     const credentials = { id: 'shop', secret: 'hidden key' }
     const cause = new Error('password authentication failed for user "hidden"')
     const { calls, sent } = await link({
@@ -269,7 +269,7 @@ describe('a carrier', () => {
     expect(reads).to.equal(3)
   })
 
-  it('does not begin a write if the datastore was replaced while it waited for its turn', async () => {
+  it('does not begin a write if the datastore was replaced while the write was queued', async () => {
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
     let begun = 0
     const writer = (_: unknown, runAlone: CallQueue) => ({
@@ -293,7 +293,7 @@ describe('a carrier', () => {
     expect(begun).to.equal(2)
   })
 
-  it('makes its data planes load again after a datastore that only it has found half restored', async () => {
+  it('makes its data planes reload if only it has seen the datastore half restored', async () => {
     let fault: unknown
     let loads = 0
     const { calls } = await link({ isUnreachable: () => fault !== undefined, fault: () => fault })
@@ -306,7 +306,7 @@ describe('a carrier', () => {
     expect(loads).to.equal(1)
   })
 
-  it('lets its data planes find out that they lack a key that it lacks too', async () => {
+  it('lets its data planes detect that they lack a key that it lacks too', async () => {
     let fault: unknown
     const keyId = () => (fault ? '0123456789abcdef' : null)
     const { calls } = await link({
@@ -333,7 +333,7 @@ describe('a carrier', () => {
     expect(events).to.deep.equal([{ ...deleted, old: { id: 'one' } }])
   })
 
-  it('is an outage for a read when its link breaks, and an unknown outcome for a write', async () => {
+  it('causes an outage error for a read when its link breaks, and an unknown outcome for a write', async () => {
     const begun = Promise.withResolvers<void>()
     const hang = () => new Promise(() => {})
     const { calls, ends } = await link({
@@ -363,13 +363,13 @@ describe('a carrier', () => {
     expect(running).to.equal(6)
   })
 
-  it('tells its data planes of changes in one notice, which waits longer the more links it has', async () => {
+  it('notifies its data planes of changes in one notice, which waits longer the more links it has', async () => {
     const { carrier, calls, uplink, clock, client } = await link()
     const heard: unknown[] = []
     uplink.subscribe((position) => heard.push(position))
     const noticesAfter = async (ms: number) => {
       clock.advance(ms)
-      // The answer follows a notice on the link.
+      // The reply follows a notice on the link.
       await calls.call('log.head', [])
       return heard.splice(0)
     }
@@ -383,7 +383,7 @@ describe('a carrier', () => {
     expect([await noticesAfter(199), await noticesAfter(1)]).to.deep.equal([[], [7]])
   })
 
-  it('closes a silent link, and refuses another version of the protocol', async () => {
+  it('closes a silent link, and rejects another version of the protocol', async () => {
     const { clock, open, sent } = await link()
     const stranger = open()
     const closed = new Promise((resolve) => stranger.on('error', () => {}).once('close', resolve))
@@ -399,7 +399,7 @@ describe('a carrier', () => {
     await closed
   })
 
-  it('outlives seeded frames of any shape, writes nothing for them, and keeps serving its other links @slow', async () => {
+  it('survives random frames of any shape, writes nothing for them, and keeps serving its other links @slow', async () => {
     const { calls, open, written, links } = await link()
     const random = seededRandom(61)
     const any = <T>(list: readonly T[]) => list[Math.floor(random.fraction() * list.length)] as T
@@ -440,7 +440,7 @@ describe('a carrier', () => {
     expect(await calls.call('log.head', [])).to.deep.equal(stamp)
   })
 
-  it('lets valid calls and notices with one wrong value reach no table but the offered ones @slow', async () => {
+  it('lets valid calls and notices with one invalid value reach no table but the offered ones @slow', async () => {
     const reached = new Set<string>()
     const tablesUsed = new Set<unknown>()
     const use = (part: string, ...tables: unknown[]) => {
@@ -498,7 +498,7 @@ describe('a carrier', () => {
     expect(uplink.carrier).to.equal('hub')
   })
 
-  it('takes no name that a header could not carry, and no text that would steer a terminal', async () => {
+  it('accepts no name that is invalid in a header, and no string with terminal control characters', async () => {
     const { calls, client, links } = await link()
     const identity = { name, address: '::1', version: '0.5.0', ttlSeconds: 60, refusesAfterMs: null }
     const names = ['a\r\n', '😀', 'a, b', '"'].map((host) => ({ name: `${host}_data-plane_1` }))
@@ -512,7 +512,7 @@ describe('a carrier', () => {
     expect(links.all()).to.deep.equal([])
   })
 
-  it('passes on no value that is nested too deeply, in a call or in an answer', async () => {
+  it('passes on no value that is nested too deeply, in a call or in a reply', async () => {
     const { calls, uplink, links, written } = await link()
     const nested = (depth: number) => JSON.parse('['.repeat(depth) + ']'.repeat(depth))
     uplink.introduce({ name, life: 1 }, (_, depth) => nested(depth as number))
@@ -524,10 +524,10 @@ describe('a carrier', () => {
   })
 })
 
-describe('the bounds of a carrier', () => {
+describe('the limits of a control plane for its data plane links', () => {
   const hang = () => new Promise(() => {})
 
-  it('refuse the calls beyond the limit of a client that does not count them', async () => {
+  it('reject the calls beyond the limit of a client that does not count them', async () => {
     let begun = 0
     const { client, sent } = await link({ countAll: () => ++begun && hang() })
     const { send } = await client()
@@ -545,7 +545,7 @@ describe('the bounds of a carrier', () => {
     await closed
   })
 
-  it('make a call that is too long for a frame neither an outage nor an unknown outcome', async () => {
+  it('fail a call that is too long for a frame without reporting an outage or an unknown outcome', async () => {
     const { calls } = await link()
     const error = await rejection(
       calls.call('rows.insert', ['tickets', { serial: 'x'.repeat(frameBytesMax) }]),
@@ -554,7 +554,7 @@ describe('the bounds of a carrier', () => {
     expect(await calls.call('log.head', [])).to.deep.equal(stamp)
   })
 
-  it('close a link whose client reads no answers', async () => {
+  it('close a link whose client reads no replies', async () => {
     const answer = 'x'.repeat(frameBytesMax / 2)
     let answers = 0
     const { stream, send, closed } = await (
@@ -569,7 +569,7 @@ describe('the bounds of a carrier', () => {
     expect(answers).to.be.closeTo(unsentBytesMax / answer.length, 3)
   })
 
-  it('refuse the hello of one link too many @slow', async () => {
+  it('reject the hello of one link too many @slow', async () => {
     const { open, client, uplink, sent } = await link()
     await uplink.link()
     for (let links = 2; links < linksMax; links++) open()
@@ -579,14 +579,14 @@ describe('the bounds of a carrier', () => {
     expect(`${sent.at(-1)}`).to.include(`this node already serves ${linksMax} data planes`)
   })
 
-  it('refuse a call whose lane is full, and keep the other lanes open', async () => {
+  it('reject a call whose queue is full, and keep the other queues open', async () => {
     const { scan, read } = createCallQueues(10)
     for (let i = 0; i < waitingMax + 2; i++) void scan(hang)
     expect(await rejection(scan(hang))).to.be.instanceOf(NoFreeConnection)
     expect(await read(async () => 'rows')).to.equal('rows')
   })
 
-  it('hold for waiting counters and large calls, also after their links have closed @slow', async () => {
+  it('apply to waiting counters and large calls, even after their links have closed @slow', async () => {
     const { promise: counted, resolve: finish } = Promise.withResolvers<never[]>()
     const { calls, client } = await link({ countAll: () => counted })
     const leaveBehind = async (requests: object[], times: number) => {
@@ -608,7 +608,7 @@ describe('the bounds of a carrier', () => {
   })
 })
 
-describe('the open parcels of a carrier', () => {
+describe('the open chunked replies of a control plane', () => {
   const refusal = (open: () => unknown) => expect(open).to.throw(NoFreeConnection)
 
   it('are bounded for each link, and dropped with it or when nobody fetches them', () => {
@@ -626,7 +626,7 @@ describe('the open parcels of a carrier', () => {
     expect(clock.pending).to.equal(0)
   })
 
-  it('are bounded in bytes, of which a shared parcel takes its share once', () => {
+  it('are bounded in bytes, and a reply that links share counts only once', () => {
     const parcels = new OpenChunkedReplies(new ManualClock())
     const large = () => ({ bytes: openReplyBytesMax * 0.6, parts: ['part'] }) as ChunkedReply
     const [links, parcel] = [[{}, {}], large()]

@@ -25,7 +25,7 @@ describe('the greeting of a control plane', () => {
       expect(await text(socket.end())).to.equal('frame\n')
     })
 
-  it('gives the reason for a refusal, however it is split', async () => {
+  it('gives the reason for a rejection, however it is split', async () => {
     expect((await receive(...greetingOf('it has expired'))).lines).to.deep.equal(['it has expired'])
   })
 

@@ -21,7 +21,7 @@ describe('the tables that a data plane may use', () => {
   const entities = [services, tokens, secrets, counts]
   const offered = new OfferedTables({ entities: () => entities, mayWrite: (one) => one === tokens })
 
-  it('include for reads what the log shows, and what it may write', () => {
+  it('are readable if the event log covers them or the data plane may write them', () => {
     expect(offered.logged('services')).to.equal(services)
     expect(offered.readable('services', ['id', 'host'])).to.equal(services)
     expect(offered.readable('tokens', ['value'])).to.equal(tokens)
@@ -31,7 +31,7 @@ describe('the tables that a data plane may use', () => {
       expect(() => offered.readable(name, [])).to.throw(RpcProtocol)
   })
 
-  it('include no configuration for writes', () => {
+  it('are not writable if they hold configuration', () => {
     expect(offered.writable('tokens', { id: 1 }, { value: 2 })).to.equal(tokens)
     for (const name of ['services', 'pg_authid']) expect(() => offered.writable(name)).to.throw(WriteRefused)
   })
@@ -43,7 +43,7 @@ describe('the tables that a data plane may use', () => {
     }
   })
 
-  it('include for counting only tables of counters', () => {
+  it('can be used for counting only if they are counter tables', () => {
     for (const name of ['counts', windowsTable]) expect(() => offered.requireCounters(name)).to.not.throw()
     for (const name of ['tokens', 'pg_sleep'])
       expect(() => offered.requireCounters(name)).to.throw(RpcProtocol)

@@ -1,4 +1,5 @@
-// Data planes claim permits through the real `NodePermits` of a carrier. The tests deliver the notices.
+// Data planes request concurrency permits through the real `NodePermits` of a control plane. The tests
+// deliver the notices.
 import { expect } from 'chai'
 import { yieldToEventLoop } from '../../../src/base/event-loop.ts'
 import { linkMethods } from '../../../src/hybrid/link.ts'
@@ -44,7 +45,7 @@ function cluster() {
     )
     const client: PermitClient = new PermitClient((orders) => worker.order(orders))
     const worker = permits.connect((replies) => client.receive(replies))
-    /** Returns the former link, which stays open. */
+    /** Returns the previous link, which stays open. */
     const relink = () => {
       const former = present
       let isOpen = true
@@ -82,8 +83,8 @@ function cluster() {
 const outcomes = (client: PermitClient, count: number, changes = {}) =>
   Promise.all(Array.from({ length: count }, () => client.claim({ ...ask, ...changes }).outcome))
 
-describe('the permits of data planes', () => {
-  it('hold one limit across links, and are freed with their link', async () => {
+describe('the concurrency permits of data planes', () => {
+  it('share one limit across links, and are freed with their link', async () => {
     const { dataPlane } = cluster()
     const [one, two] = [dataPlane(), dataPlane()]
     expect(await outcomes(one.client, 2)).to.deep.equal(['granted', 'granted'])
@@ -92,7 +93,7 @@ describe('the permits of data planes', () => {
     expect(await outcomes(two.client, 3)).to.deep.equal(['granted', 'granted', 'full'])
   })
 
-  it('are counted alone without a link, and by the carrier again with the next', async () => {
+  it('are counted locally without a link, and by the control plane again after a reconnection', async () => {
     const { dataPlane } = cluster()
     const [one, two] = [dataPlane(), dataPlane()]
     await outcomes(one.client, 2)
@@ -104,7 +105,7 @@ describe('the permits of data planes', () => {
     expect(await outcomes(two.client, 1)).to.deep.equal(['full'])
   })
 
-  it('with the policy local never leave the node', async () => {
+  it('never leave the node with policy local', async () => {
     const { dataPlane, carrier } = cluster()
     expect(await outcomes(dataPlane().client, 2, { conn: 1, policy: 'local' })).to.deep.equal([
       'granted',
@@ -113,7 +114,7 @@ describe('the permits of data planes', () => {
     expect(carrier.counts.held).to.equal(0)
   })
 
-  it('wait no longer because their link has moved or ended', async () => {
+  it('do not get a longer wait when their link moves or closes', async () => {
     for (const change of ['relink', 'cut'] as const) {
       const { dataPlane, clock } = cluster()
       const edge = dataPlane()

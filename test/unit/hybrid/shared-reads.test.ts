@@ -19,7 +19,7 @@ describe('reads that data planes share', () => {
     expect(reads).to.equal(2)
   })
 
-  it('give those who come within the gap one new read at its end', async () => {
+  it('give all callers that arrive within the minimum gap one new read at its end', async () => {
     const clock = new ManualClock()
     const shared = new SharedReads(clock)
     const readTime = () => shared.read('head', async () => clock.monotonic(), 50)
@@ -42,7 +42,7 @@ describe('reads that data planes share', () => {
     expect(outcomes.map(({ status }) => status)).to.deep.equal(['rejected', 'rejected'])
   })
 
-  it('read again for those who waited behind a read that failed', async () => {
+  it('read again for callers that waited behind a read that failed', async () => {
     const shared = new SharedReads(new ManualClock())
     const outcomes = await Promise.allSettled([
       shared.read('head', () => Promise.reject(new Error('away'))),

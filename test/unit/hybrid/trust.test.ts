@@ -13,7 +13,7 @@ describe("the rule for the certificate of a link's other end", () => {
   const name = String(own.toLegacyObject().subject.CN)
   const trustOf = (options: Partial<TrustOptions>) =>
     new Trust({ pair, mode: 'pki', accepted: [own], names: undefined, ...options })
-  /** @param authorizationError  OpenSSL's verdict */
+  /** @param authorizationError  OpenSSL's verification result */
   const handshake = (certificate?: X509Certificate, authorizationError?: string) =>
     ({
       getPeerCertificate: () => ({ raw: certificate?.raw }),
@@ -25,7 +25,7 @@ describe("the rule for the certificate of a link's other end", () => {
     expect(trustOf({}).admit(handshake(), Date.now())).to.equal('no certificate was presented')
   })
 
-  it('admits each shared certificate and no other, whatever OpenSSL says', () => {
+  it('admits each shared certificate and no other, whatever OpenSSL reports', () => {
     const selfSigned = handshake(other, 'DEPTH_ZERO_SELF_SIGNED_CERT')
     expect(trustOf({ mode: 'shared', accepted: [own, other] }).admit(selfSigned, Date.now())).to.be.an(
       'object',

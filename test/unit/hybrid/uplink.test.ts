@@ -7,7 +7,7 @@ import { Uplink } from '../../../src/hybrid/uplink.ts'
 import { seededRandom } from '../../simulation/chance.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 
-describe('an uplink', () => {
+describe("a data plane's link to its control plane", () => {
   it('reaches a control plane whose queue of handshakes outlasts its first dials', async () => {
     const clock = new ManualClock()
     const queueMs = 10_000

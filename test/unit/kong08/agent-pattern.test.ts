@@ -30,7 +30,7 @@ describe('compileAgentPattern', () => {
     expect(['-', '.', 'A'].map(compileAgentPattern('[\\_-\\.]'))).deep.equal([true, true, false])
   })
 
-  it('keeps the meaning of what RE2 alone has', () => {
+  it('keeps the meaning of syntax that only RE2 has', () => {
     expect(compileAgentPattern('^[[:alpha:]\\s]+\\Q\\s\\E\\x41$')('a\xa0b\\sA')).equal(true)
   })
 
@@ -39,11 +39,11 @@ describe('compileAgentPattern', () => {
     expect(compileAgentPattern('^(a{1,40}){30}b')('a'.repeat(1000))).equal(false)
   })
 
-  it('does not write out a large count of an empty group', () => {
+  it('does not expand a large count of an empty group', () => {
     expect(() => compileAgentPattern('(a){0}{5000}')).throw('error parsing regexp')
   })
 
-  it('refuses malformed patterns, and those that were too large for 0.1.0 as well', () => {
+  it('rejects malformed patterns, and those that were too large for 0.1.0 as well', () => {
     for (const source of ['((a{100}){100}){100}', '(a{50}){50}', '(a{40}){30})', '(a{40}){30}(?=b)'])
       expect(() => compileAgentPattern(source), source).throw('error parsing regexp')
   })

@@ -6,7 +6,7 @@ import { ValidationError } from '../../../src/model/tables/errors.ts'
 
 const parse = (parameters: JsonObject) => parseListing(plugin, parameters)
 
-function refusal(parameters: JsonObject): unknown {
+function rejection(parameters: JsonObject): unknown {
   try {
     return { accepted: parse(parameters) }
   } catch (error) {
@@ -24,7 +24,7 @@ describe('parseListing', () => {
     expect(parse({ size: '3' }).size).to.equal(3)
     expect(parse({ size: 0 }).size).to.equal(0)
     expect(parse({ size: '1e300' }).size).to.equal(2 ** 31 - 1)
-    for (const size of ['-1', 2.5, '-1e300']) expect(refusal({ size })).to.have.keys('size')
+    for (const size of ['-1', 2.5, '-1e300']) expect(rejection({ size })).to.have.keys('size')
   })
 
   it('reads the page from the offset', () => {
@@ -36,9 +36,9 @@ describe('parseListing', () => {
     for (const offset of ['!', 'http://a/?b', true, null, 5]) expect(parse({ offset }).page).to.equal(1)
   })
 
-  it('refuses an offset that no list has returned', () => {
+  it('rejects an offset that no list has returned', () => {
     for (const page of ['0', '-1', '1.5', 'x', '2147483648', '99999999999999', '1 ']) {
-      expect(refusal({ offset: btoa(page) }), page).to.have.keys('offset')
+      expect(rejection({ offset: btoa(page) }), page).to.have.keys('offset')
     }
   })
 
@@ -55,20 +55,20 @@ describe('parseListing', () => {
     expect(parse({ name: '' }).filter).to.deep.equal({ name: '' })
   })
 
-  it('refuses a filter value of the wrong type', () => {
-    expect(refusal({ id: 'abc' })).to.deep.equal({ id: 'abc is not a valid uuid' })
-    expect(refusal({ enabled: 'x' })).to.deep.equal({ enabled: 'enabled is not a boolean' })
-    expect(refusal({ name: true })).to.deep.equal({ name: 'name is not a string' })
-    expect(refusal({ config: { a: 1 } })).to.deep.equal({ config: 'config is not a table' })
-    expect(refusal({ created_at: '1e30' })).to.have.keys('created_at')
-    expect(refusal({ consumer_id: null })).to.deep.equal({ consumer_id: 'null is not a valid uuid' })
-    expect(refusal({ name: ['a'] })).to.deep.equal({ name: 'name is not a string' })
+  it('rejects a filter value of the wrong type', () => {
+    expect(rejection({ id: 'abc' })).to.deep.equal({ id: 'abc is not a valid uuid' })
+    expect(rejection({ enabled: 'x' })).to.deep.equal({ enabled: 'enabled is not a boolean' })
+    expect(rejection({ name: true })).to.deep.equal({ name: 'name is not a string' })
+    expect(rejection({ config: { a: 1 } })).to.deep.equal({ config: 'config is not a table' })
+    expect(rejection({ created_at: '1e30' })).to.have.keys('created_at')
+    expect(rejection({ consumer_id: null })).to.deep.equal({ consumer_id: 'null is not a valid uuid' })
+    expect(rejection({ name: ['a'] })).to.deep.equal({ name: 'name is not a string' })
   })
 
-  it('refuses unknown attributes, also inherited ones [contract 19, 54]', () => {
-    expect(refusal({ foo: 'bar' })).to.deep.equal({ foo: 'unknown field' })
-    expect(refusal({ constructor: 'x' } as never)).to.deep.equal({ constructor: 'unknown field' })
-    expect(refusal(JSON.parse('{"__proto__":"x"}'))).to.have.own.property('__proto__', 'unknown field')
+  it('rejects unknown attributes, also inherited ones [contract 19, 54]', () => {
+    expect(rejection({ foo: 'bar' })).to.deep.equal({ foo: 'unknown field' })
+    expect(rejection({ constructor: 'x' } as never)).to.deep.equal({ constructor: 'unknown field' })
+    expect(rejection(JSON.parse('{"__proto__":"x"}'))).to.have.own.property('__proto__', 'unknown field')
   })
 })
 

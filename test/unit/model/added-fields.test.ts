@@ -37,7 +37,7 @@ describe('a field that was added to a released plugin', () => {
     expect((await store(name, { sampling_strategy: null }, set)).config).to.deep.equal(plain.config)
   })
 
-  it('keeps each value but its default, and shows the default in replies', async () => {
+  it('stores each value except its default, and shows the default in replies', async () => {
     for (const is_strict of [true, false, null]) {
       const row = await store('guard', { is_strict })
       expect(row.config).to.deep.equal(is_strict ? {} : { is_strict })

@@ -42,7 +42,7 @@ const ownNames = [
 const isKongs = (name: string) => !ownNames.includes(name)
 
 describe('schema documents', () => {
-  it('are the tables without their functions and faults', () => {
+  it('equal the field tables without their functions and error objects', () => {
     const pattern = new LuaPattern('^%u+$')
     const document = schemaDocument({
       fields: {
@@ -76,7 +76,7 @@ describe('schema documents', () => {
     })
   })
 
-  it('have whole sentences of help for each entity, and for each field of entities and shipped plugins', () => {
+  it('have full sentences of help for each entity, and for each field of entities and shipped plugins', () => {
     const plugins = gatewayPlugins.map(pluginTypeOf)
     const { entities } = new GatewayModel({ plugins, clock: new ManualClock(), random: systemRandom })
     const fields = [
@@ -117,7 +117,7 @@ describe('schema documents', () => {
   })
 
   for (const plugin of gatewayPlugins.filter(({ name }) => isKongs(name)))
-    it(`of ${plugin.name} equals Kong's`, function () {
+    it(`equal Kong's for ${plugin.name}`, function () {
       const folder = requireContract(this, 'v3/schemas/plugins')
       const document = JSON.parse(readFileSync(join(folder, `${plugin.name}.json`), 'utf8')) as JsonObject
       expect(comparable(schemaDocument(pluginTypeOf(plugin)))).to.deep.equal(
@@ -141,7 +141,7 @@ function comparable(value: Json, name = ''): Json {
   )
 }
 
-/** Kong 3.9 takes no reference to a vault as the secret of jwt and hmac-auth. */
+/** Kong 3.9 accepts no vault reference as the secret of jwt and hmac-auth. */
 function withOwnReferences(entity: string, document: JsonObject): JsonObject {
   if (entity !== 'jwt_secrets' && entity !== 'hmacauth_credentials') return document
   const fields = (document.fields as readonly JsonObject[]).map((field) =>

@@ -22,7 +22,7 @@ function plugin(name: string, config: JsonObject): JsonObject {
 }
 
 describe("the defaults of Kong's other editions in a file", () => {
-  it('pass, with a warning if they had an effect', async () => {
+  it('are accepted, with a warning if they had an effect there', async () => {
     const plugins = Object.entries({
       ...enterpriseDefaults,
       'hmac-auth': { algorithms: ['hmac-sha224', 'hmac-sha256'] },
@@ -60,12 +60,12 @@ describe("the defaults of Kong's other editions in a file", () => {
     ['bind', plugin('session', { bind: ['ip'] })],
   ]
   for (const [field, entry] of chosen) {
-    it(`do not hide a chosen ${field} of ${entry.name}`, async () => {
+    it(`do not suppress the error for a non-default ${field} of ${entry.name}`, async () => {
       expect((await read({ plugins: [entry] })).errors.join()).to.include(field)
     })
   }
 
-  it('stay if a custom plugin declares their field', async () => {
+  it('are kept if a custom plugin declares their field', async () => {
     const custom = { ...pluginTypeOf(cors), fields: { config: record({ allow_origin_absent: flag(false) }) } }
     const { entries } = await read({ plugins: [plugin('cors', { allow_origin_absent: true })] }, [custom])
     expect(entries[0]?.fields.config).to.deep.equal({ allow_origin_absent: true })

@@ -118,7 +118,7 @@ export const shipped = defineShippedPlugin({
   },
 })
 
-/** Each has a known attribute, too: TypeScript itself refuses an object without any. */
+/** Each has a known attribute, too: TypeScript itself rejects an object without any. */
 export const fields = [
   text({ required: true, unique: true }),
   // @ts-expect-error: the attribute is misspelt

@@ -34,10 +34,10 @@ describe('the expression of a route', () => {
     ['('.repeat(100_000)]: 'parentheses are nested more than 200 levels deep',
   }
   for (const [expression, fault] of Object.entries(faults))
-    it(`is refused as \`${expression.slice(0, 50)}\``, () =>
+    it(`is rejected if it is \`${expression.slice(0, 50)}\``, () =>
       expect(validateExpression(expression)).to.equal(fault))
 
-  it('gets a warning where || stands beside && without parentheses', () => {
+  it('gets a warning where || and && are mixed without parentheses', () => {
     const [a, b, c] = ['http.method == "GET"', 'http.path == "/b"', 'http.path == "/c"']
     expect(warnOfExpression(`!(${a} && ${b} || ${c})`)).to.include(`read as (${b} || ${c})`)
     expect(warnOfExpression(`${a} && (${b}) || (${c})`)).to.include(`read as ((${b}) || (${c}))`)
@@ -51,7 +51,7 @@ describe('the expression of a route', () => {
     expect(warnOfExpression('http.path == "/a%2Fb" && http.headers.a == "%20"')).to.equal(undefined)
   })
 
-  describe('beside other fields', () => {
+  describe('combined with other fields', () => {
     const model = new GatewayModel({ plugins: [], clock: systemClock, random: systemRandom })
     const expression = 'http.path == "/a"'
     const rulesBrokenBy = async (input: JsonObject) => {
@@ -60,7 +60,7 @@ describe('the expression of a route', () => {
       return [...prepared.faults.fields.keys(), ...prepared.faults.whole.map(({ rule }) => rule)]
     }
 
-    it('is enough for a route of HTTP or gRPC, and is refused for others', async () => {
+    it('is a sufficient condition for an HTTP or gRPC route, and is rejected for other protocols', async () => {
       for (const protocols of [['http'], ['https'], ['grpc'], ['grpcs']])
         expect(await rulesBrokenBy({ expression, protocols })).to.deep.equal([])
       expect(await rulesBrokenBy({ expression, protocols: ['tcp'] })).to.deep.equal(['expression'])

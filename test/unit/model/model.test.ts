@@ -19,7 +19,7 @@ import {
   sitesCertificate,
 } from '../../support/network/certificate.ts'
 
-/** Limits per name, each with a former place for its address. */
+/** A test plugin with limits by name. Each limit also accepts its address under a previous field name. */
 const limiter: PluginType = {
   name: 'limiter',
   fields: {
@@ -88,8 +88,8 @@ describe('the gateway model', () => {
     return prepared.kind === 'valid' ? prepared.row : prepared.faults
   }
 
-  /** What is wrong with each field; `null` where the write is taken. */
-  async function faultsOf(request: string, input?: JsonObject, isForm?: boolean): Promise<Json> {
+  /** Returns the error of each field, or `null` if the write is accepted. */
+  async function fieldErrorsOf(request: string, input?: JsonObject, isForm?: boolean): Promise<Json> {
     const [status, { fields = null }] = await ask(request, input, isForm)
     return status < 300 ? null : fields
   }
@@ -136,7 +136,7 @@ describe('the gateway model', () => {
 
     it('keep null where there is a default, unless the field is required', async () => {
       expect((await ask('PATCH /services/x', { retries: null }))[1].retries).to.equal(null)
-      expect(await faultsOf('PATCH /services/x', { port: null })).to.deep.equal({
+      expect(await fieldErrorsOf('PATCH /services/x', { port: null })).to.deep.equal({
         port: 'required field missing',
       })
     })
@@ -150,14 +150,14 @@ describe('the gateway model', () => {
       expect([active.timeout, passive.type]).to.deep.equal([1, 'http'])
     })
 
-    it('keep their id and the time when they were made', async () => {
+    it('keep their id and their creation time', async () => {
       const [, before] = await ask('GET /services/x')
       clock.advance(5000)
       const [, after] = await ask('PATCH /services/x', { id: null, updated_at: 5, retries: 1 })
       expect(after).to.deep.equal({ ...before, retries: 1, updated_at: 1_750_000_005 })
     })
 
-    it('take an empty object as an empty list, and sets without repetitions', async () => {
+    it('accept an empty object as an empty list, and remove duplicates from sets', async () => {
       const [, { tags, hosts }] = await ask('POST /routes', {
         paths: ['/a'],
         hosts: {},
@@ -167,23 +167,25 @@ describe('the gateway model', () => {
     })
   })
 
-  describe('faults', () => {
-    it('are found by PATCH as by POST', async () => {
-      expect(await faultsOf('PATCH /services/x', { colour: 1 })).to.deep.equal({ colour: 'unknown field' })
-      expect(await faultsOf('PATCH /services/x', { protocol: 'tcp', path: '/a' })).to.deep.equal({
+  describe('validation errors', () => {
+    it('are the same for PATCH as for POST', async () => {
+      expect(await fieldErrorsOf('PATCH /services/x', { colour: 1 })).to.deep.equal({
+        colour: 'unknown field',
+      })
+      expect(await fieldErrorsOf('PATCH /services/x', { protocol: 'tcp', path: '/a' })).to.deep.equal({
         '@entity': ["failed conditional validation given value of field 'protocol'"],
         path: 'value must be null',
       })
     })
 
-    it('name fields that JavaScript objects have from birth', async () => {
+    it('report constructor and __proto__ as unknown fields', async () => {
       const input = JSON.parse('{"host":"a","constructor":1,"__proto__":{"port":1}}')
       expect(await messageOf('POST /services', input)).to.equal(
         '2 schema violations (__proto__: unknown field; constructor: unknown field)',
       )
     })
 
-    it('are told in lines below the second level', async () => {
+    it('are printed as a multi-line table below the second level of nesting', async () => {
       const upstream = { name: 'x', healthchecks: { active: { type: 'udp' } } }
       expect(await messageOf('POST /schemas/upstreams/validate', upstream)).to.equal(
         'schema violation (healthchecks.active: {\n' +
@@ -192,49 +194,51 @@ describe('the gateway model', () => {
       )
     })
 
-    it('begin with those of the whole entity', async () => {
+    it('list the entity-level errors first', async () => {
       expect(await messageOf('PATCH /services/x', { tls_verify: false })).to.equal(
         "2 schema violations (failed conditional validation given value of field 'protocol'; " +
           'tls_verify: value must be null)',
       )
     })
 
-    it('of a condition replace those of the field', async () => {
-      expect(await faultsOf('PATCH /services/x', { tls_verify: 'no' })).to.have.property(
+    it('from a conditional rule replace those of the field itself', async () => {
+      expect(await fieldErrorsOf('PATCH /services/x', { tls_verify: 'no' })).to.have.property(
         'tls_verify',
         'value must be null',
       )
     })
 
-    it('count an empty text as a text that is too short', async () => {
-      expect(await faultsOf('PATCH /services/x', { name: '' })).to.deep.equal({
+    it('report an empty string as too short', async () => {
+      expect(await fieldErrorsOf('PATCH /services/x', { name: '' })).to.deep.equal({
         name: 'length must be at least 1',
       })
     })
 
-    it('say that one of several fields is needed although one of them is wrong', async () => {
-      expect(await faultsOf('PATCH /consumers/x', { username: '' })).to.deep.equal({
+    it('report that one of several fields is needed although one of them is wrong', async () => {
+      expect(await fieldErrorsOf('PATCH /consumers/x', { username: '' })).to.deep.equal({
         '@entity': ["when updating, at least one of these fields must be non-empty: 'custom_id', 'username'"],
         username: 'length must be at least 1',
       })
     })
 
-    it('name nothing else while the kind of an entity is unknown', async () => {
+    it('report nothing else while the kind of an entity is unknown', async () => {
       const input = { instance_name: 'a b', colour: 1 }
-      expect(await faultsOf('POST /plugins', input)).to.deep.equal({ name: 'required field missing' })
-      expect(await faultsOf('POST /routes', { ...input, protocols: ['x'] })).to.deep.equal({
+      expect(await fieldErrorsOf('POST /plugins', input)).to.deep.equal({ name: 'required field missing' })
+      expect(await fieldErrorsOf('POST /routes', { ...input, protocols: ['x'] })).to.deep.equal({
         protocols: 'unknown type: x',
       })
     })
 
-    it('of a whole record stand in its place', async () => {
+    it("about an entire record are reported under the record's name", async () => {
       const input = { name: 'terminator', config: { content_type: 'a/b' } }
-      expect(await faultsOf('POST /plugins', input)).to.deep.equal({ config: 'content_type requires a body' })
+      expect(await fieldErrorsOf('POST /plugins', input)).to.deep.equal({
+        config: 'content_type requires a body',
+      })
     })
 
-    it('of a map stand in its place, those of a list at their elements', async () => {
+    it('are reported for a map as a whole, and for a list at each element', async () => {
       const input = { paths: ['/a', 1], headers: { a: ['1'], b: '1' } }
-      expect(await faultsOf('POST /routes', input)).to.deep.equal({
+      expect(await fieldErrorsOf('POST /routes', input)).to.deep.equal({
         paths: [null, 'expected a string'],
         headers: 'expected an array',
       })
@@ -243,13 +247,13 @@ describe('the gateway model', () => {
       )
     })
 
-    it('are found without a look at other rows', async () => {
+    it('are detected without reading other rows', async () => {
       expect(await ask('POST /schemas/plugins/validate', { name: 'limiter' })).to.deep.equal([
         200,
         { message: 'schema validation successful' },
       ])
       const route = { paths: ['/'], service: { id: '00000000-0000-4000-8000-000000000000' } }
-      expect(await faultsOf('POST /schemas/routes/validate', route)).to.equal(null)
+      expect(await fieldErrorsOf('POST /schemas/routes/validate', route)).to.equal(null)
     })
   })
 
@@ -270,19 +274,19 @@ describe('the gateway model', () => {
       )
     })
 
-    it('converts the texts of forms alone @slow', async () => {
+    it('converts strings to other types only in forms @slow', async () => {
       const form = { host: 'a', port: '0x10', enabled: 'false', path: '', tags: 'a' }
       const [, { port, enabled, path, tags }] = await ask('POST /services', form, true)
       expect([port, enabled, path, tags]).to.deep.equal([16, false, null, ['a']])
-      expect(await faultsOf('POST /services', { host: 'a', port: '1' })).to.deep.equal({
+      expect(await fieldErrorsOf('POST /services', { host: 'a', port: '1' })).to.deep.equal({
         port: 'expected an integer',
       })
-      expect(await faultsOf('POST /services', { host: 'a', port: 'x' }, true)).to.deep.equal({
+      expect(await fieldErrorsOf('POST /services', { host: 'a', port: 'x' }, true)).to.deep.equal({
         port: 'expected an integer',
       })
     })
 
-    it('names other rows by any unique field', async () => {
+    it('can refer to other rows by any unique field', async () => {
       const [, { id }] = await ask('GET /services/x')
       const [, route] = await ask('POST /routes', { paths: ['/'], service: { name: 'x' } })
       expect(route.service).to.deep.equal({ id })
@@ -292,14 +296,14 @@ describe('the gateway model', () => {
       )
       for (const service of [{}, 'x', { name: null }, { protocol: 'http' }])
         expect(
-          await faultsOf('POST /routes', { paths: ['/'], service }),
+          await fieldErrorsOf('POST /routes', { paths: ['/'], service }),
           JSON.stringify(service),
         ).to.deep.equal({
           service: { id: 'missing primary key' },
         })
     })
 
-    it('takes former names, and shows them beside the present ones', async () => {
+    it('accepts previous field names, and shows them next to the current ones', async () => {
       const write = (config: JsonObject) => ask('PUT /plugins/a', { name: 'limiter', config })
       const [, { config }] = await write({ redis_host: 'a' })
       const { redis, redis_host, secret } = config as JsonObject
@@ -315,7 +319,7 @@ describe('the gateway model', () => {
   })
 
   describe('entities', () => {
-    it('choose the algorithm of an upstream by what is hashed, and the reverse', async () => {
+    it('choose the algorithm of an upstream from its hash settings, and the reverse', async () => {
       const cases: [JsonObject, Json[]][] = [
         [{ hash_on: 'ip' }, ['consistent-hashing', 'ip']],
         [{ slots: 10 }, ['consistent-hashing', 'ip']],
@@ -329,7 +333,7 @@ describe('the gateway model', () => {
       }
     })
 
-    it('refuse fields that the protocols of a route have no use for', async () => {
+    it('reject fields that do not apply to the protocols of a route', async () => {
       const cases: [JsonObject, JsonObject][] = [
         [{ protocols: ['tcp'], paths: ['/'], sources: [{ port: 1 }] }, { paths: streamText('paths') }],
         [
@@ -351,11 +355,11 @@ describe('the gateway model', () => {
         ],
       ]
       for (const [input, expected] of cases)
-        expect(await faultsOf('POST /routes', input), JSON.stringify(input)).to.deep.equal(expected)
+        expect(await fieldErrorsOf('POST /routes', input), JSON.stringify(input)).to.deep.equal(expected)
       expect((await ask('POST /routes', { protocols: ['grpc'], paths: ['/'] }))[1].strip_path).to.equal(false)
     })
 
-    it('refuse routes that match nothing, and expressions that need more than linear time', async () => {
+    it('reject routes that match nothing, and expressions that need more than linear time', async () => {
       const cases: [JsonObject, string][] = [
         [{}, "must set one of 'methods', 'hosts', 'headers', 'paths', 'snis' when 'protocols' is 'https'"],
         [
@@ -369,7 +373,7 @@ describe('the gateway model', () => {
         ],
       ]
       for (const [input, expected] of cases)
-        expect(await faultsOf('POST /routes', input)).to.deep.equal({ '@entity': [expected] })
+        expect(await fieldErrorsOf('POST /routes', input)).to.deep.equal({ '@entity': [expected] })
     })
 
     it('store targets with a port, and IPv6 addresses in full', async () => {
@@ -383,41 +387,48 @@ describe('the gateway model', () => {
       for (const [target, expected] of Object.entries(cases))
         expect(await prepare('targets', { target, upstream })).to.include({ target: expected })
       for (const target of ['a.test:65536', 'a b', '1.2.3.400', 'http://a', ':::', 'a..b', 'a-'])
-        expect(await faultsOf('POST /schemas/targets/validate', { target, upstream }), target).to.deep.equal({
+        expect(
+          await fieldErrorsOf('POST /schemas/targets/validate', { target, upstream }),
+          target,
+        ).to.deep.equal({
           target: `Invalid target ('${target}'); not a valid hostname or ip address`,
         })
     })
 
-    it('compare certificates with their keys, unless a vault has them', async () => {
+    it('compare certificates with their keys, unless they are vault references', async () => {
       const refused = { cert: sitesCertificate, key: certificateKey }
-      expect(await faultsOf('POST /certificates', refused)).to.deep.equal({
+      expect(await fieldErrorsOf('POST /certificates', refused)).to.deep.equal({
         '@entity': ['certificate does not match key'],
       })
-      expect(await faultsOf('POST /certificates', { cert: certificate, key: certificateKey })).to.equal(null)
+      expect(await fieldErrorsOf('POST /certificates', { cert: certificate, key: certificateKey })).to.equal(
+        null,
+      )
       const snis = ['a.test', 'b.test', 'a.test']
       const repeated = { cert: certificate, key: certificateKey, snis }
-      expect(await faultsOf('POST /certificates', repeated)).to.deep.equal({ snis: 'a.test is duplicated' })
+      expect(await fieldErrorsOf('POST /certificates', repeated)).to.deep.equal({
+        snis: 'a.test is duplicated',
+      })
       const inVault = { cert: '{vault://env/cert}', key: '{vault://env/key}' }
-      expect(await faultsOf('POST /certificates', inVault)).to.equal(null)
+      expect(await fieldErrorsOf('POST /certificates', inVault)).to.equal(null)
     })
 
-    it('refuse a number that JSON cannot write', () => {
+    it('reject a number that JSON cannot represent', () => {
       const faults = checkRecord({ fields: { limit: { type: 'number' } } }, JSON.parse('{"limit": 1e999}'), {
         isUpdate: false,
       })
       expect(faults?.at('limit')).to.deep.equal(new Fault('type', 'number'))
     })
 
-    it('refuse an authority whose time is over', () => {
+    it('reject an expired CA certificate', () => {
       const faultsAt = (nowMs: number) =>
         checkRecord(caCertificates, { cert: rootCertificate }, { isUpdate: false, nowMs })?.whole
       expect(faultsAt(Date.UTC(2100, 0))).to.equal(undefined)
       expect(faultsAt(Date.UTC(2200, 0))).to.deep.equal([new Fault('certificate-expired')])
     })
 
-    it('refuse a plugin for protocols that its route or service does not have', async () => {
+    it('reject a plugin for protocols that its route or service does not have', async () => {
       await ask('PUT /routes/r', { paths: ['/'], protocols: ['http'], service: { name: 'x' } })
-      const write = (input: JsonObject) => faultsOf('POST /plugins', { name: 'limiter', ...input })
+      const write = (input: JsonObject) => fieldErrorsOf('POST /plugins', { name: 'limiter', ...input })
       const [route, service, protocols] = [{ name: 'r' }, { name: 'x' }, ['https']]
       expect(await write({ route, protocols })).to.deep.equal({
         protocols: "must match the associated route's protocols",
@@ -431,7 +442,7 @@ describe('the gateway model', () => {
       })
     })
 
-    it('are deleted without a trace of whether they existed, except under a parent', async () => {
+    it('return 204 on DELETE even if they do not exist, but 404 under a parent', async () => {
       expect(await ask('DELETE /services/none')).to.deep.equal([204, {}])
       expect(await ask('DELETE /services/x/routes/none')).to.deep.equal([404, { message: 'Not found' }])
     })

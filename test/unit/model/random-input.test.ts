@@ -16,7 +16,7 @@ const model = new GatewayModel({ plugins: withShippedEntities(plugins), clock, r
 
 const other = { id: '00000000-0000-4000-8000-000000000000' }
 
-/** What each entity needs at least. */
+/** The minimal input for each entity. */
 const least: Readonly<Record<string, JsonObject>> = {
   services: { host: 'a' },
   routes: { paths: ['/a'] },
@@ -34,7 +34,7 @@ const least: Readonly<Record<string, JsonObject>> = {
 describe('random input', () => {
   for (const entity of model.entities.values()) {
     const tag = ['services', 'routes', 'consumers'].includes(entity.name) ? '' : ' @slow'
-    it(`is refused with a text, or makes a row of ${entity.name} that is taken again${tag}`, async () => {
+    it(`is rejected with a message, or creates a row of ${entity.name} that is accepted again as input${tag}`, async () => {
       let accepted = 0
       await fc.assert(
         fc.asyncProperty(inputOf(entity), async (input) => {
@@ -45,7 +45,7 @@ describe('random input', () => {
           }
           accepted++
           const { row } = first
-          // As clients do that read, change and write.
+          // Clients that read, change and write a row send it back like this.
           const again = await model.prepare(entity, { input: model.show(entity, row) })
           expect(again).to.deep.include({ kind: 'valid', row })
           expect(await model.prepare(entity, { input: {}, old: row })).to.deep.include({ kind: 'valid', row })
@@ -72,12 +72,12 @@ function someOf(fields: Fields): fc.Arbitrary<JsonObject> {
 
 function randomValue(field: Field): fc.Arbitrary<Json> {
   const anything = fc.jsonValue({ maxDepth: 2 }) as fc.Arbitrary<Json>
-  return fc.oneof({ weight: 9, arbitrary: fittingOf(field) }, { weight: 1, arbitrary: anything })
+  return fc.oneof({ weight: 9, arbitrary: validValueOf(field) }, { weight: 1, arbitrary: anything })
 }
 
 const texts = ['a', 'b.test', '/a', '~/a', '*.test', '1.2.3.4', 'a b', '', 'GET', '{vault://env/a}']
 
-function fittingOf(field: Field): fc.Arbitrary<Json> {
+function validValueOf(field: Field): fc.Arbitrary<Json> {
   const { type, one_of, between = [0, 9], elements, values, fields } = field
   if (one_of) return fc.constantFrom(...one_of)
   if (type === 'boolean') return fc.boolean()

@@ -12,7 +12,7 @@ describe('stored rows of the gateway model', () => {
     expect(fromStored(routes, toStored(routes, { service: null }, 0), 0)).to.include({ service: null })
   })
 
-  it('expire at a time that a ttl counts down to', () => {
+  it('expire at a time that is derived from their ttl', () => {
     const stored = toStored(keyauthCredentials, { key: 'k', ttl: 60 }, 5_000)
     expect(stored).to.include({ expires_at: 65_000 }).and.not.have.property('ttl')
     expect(fromStored(keyauthCredentials, stored, 10_000)).to.include({ ttl: 55 })

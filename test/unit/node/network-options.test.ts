@@ -5,7 +5,7 @@ import type { PublicConfig } from '../../../src/settings/config.ts'
 describe('the limits of connections to a service', () => {
   const limitsOf = (config: Partial<PublicConfig>) => poolLimitsOf(config as PublicConfig)
 
-  it('allow a connection for each client, and 4,096 at least, unless a setting says otherwise', () => {
+  it('allow a connection for each client, and 4,096 at least, unless a setting overrides that', () => {
     expect(limitsOf({ 'proxy.connections_max': 16_384 }).socketsMax).to.equal(16_384)
     expect(limitsOf({ 'proxy.connections_max': 300 }).socketsMax).to.equal(4096)
     const config = { 'proxy.connections_max': 300, 'proxy.upstream_connections_max': 10 }

@@ -5,7 +5,7 @@ import { pluginLookupOf } from '../../../src/node/host/network-options.ts'
 import { lookupBy } from '../../../src/proxy/outbound/host-resolver.ts'
 import type { PublicConfig } from '../../../src/settings/config.ts'
 
-describe('the lookup for the servers of plugins', () => {
+describe('the DNS lookup for the servers of plugins', () => {
   const own = lookupBy(async (name) => {
     if (name !== 'known.test') throw new Error('not found')
     return [{ address: '127.0.0.2', family: 4 }]
@@ -14,11 +14,11 @@ describe('the lookup for the servers of plugins', () => {
   const lookupWith = (servers: string[]) =>
     pluginLookupOf({ 'dns.servers': servers } as unknown as PublicConfig, { lookup: own }, system)
 
-  it("stays the system's without a setting", () => {
+  it('uses the system resolver if no DNS server is configured', () => {
     expect(lookupWith([])).to.equal(undefined)
   })
 
-  it('asks the system only for the names that the configured servers lack', async () => {
+  it('queries the system resolver only for the names that the configured servers lack', async () => {
     const lookup = promisify(lookupWith(['127.0.0.1']) as LookupFunction)
     expect([await lookup('known.test', {}), await lookup('other.test', {})]).to.deep.equal([
       '127.0.0.2',

@@ -6,7 +6,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { parts } from '../../support/event-log/log.ts'
 
 describe('WaitingRoom of a start in the background', () => {
-  it('gives each wait ten seconds, however long the steps before it took', async () => {
+  it('limits each startup wait to ten seconds, however long the steps before it took', async () => {
     const clock = new ManualClock()
     const room = new StartupWait({
       config: { admin_listen: [], admin_api_listen: [] } as unknown as Config,

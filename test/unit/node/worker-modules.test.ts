@@ -14,7 +14,7 @@ registerHooks({
 })`
 
 describe('a worker thread', () => {
-  it('loads no modules that only the agent needs', async () => {
+  it('loads no modules that only the main thread needs', async () => {
     const worker = join(root, 'src', 'node', 'workers', 'worker.ts')
     const { stdout } = await promisify(execFile)(process.execPath, [
       '--import',

@@ -5,7 +5,8 @@ const pacing: MinDataRate = { graceMs: 1000, bytesPerSecond: 100 }
 
 describe('DataRateMonitor', () => {
   /**
-   * When it is found too slow, looked at each 100 ms, with so many bytes in each; undefined: not in 100 s.
+   * Returns when the transfer is found too slow, with a check every 100 ms and this many bytes per interval.
+   * Undefined if that does not happen within 100 s.
    */
   function slowAt(bytesPerLook: (at: number) => number, how = pacing): number | undefined {
     const pace = new DataRateMonitor()

@@ -12,7 +12,7 @@ function read(text: string, from = 0): FastHead | undefined {
 const get = (...lines: string[]) => ['GET / HTTP/1.1', 'Host: test', ...lines, '', ''].join('\r\n')
 
 describe('FastRequestParser', () => {
-  it('parses a head at any offset, and no byte behind it', () => {
+  it('parses a head at any offset, and no byte after it', () => {
     const text = get('X-One:  a b \t', 'x-two:', 'Content-Length: 012', 'Connection: Close', 'X: \xe9"')
     const before = 'some bytes'
     const { headers, ...rest } = read(`${before}${text}GET / HTTP/1.1\r\n`, before.length) as FastHead
@@ -79,7 +79,7 @@ describe('FastRequestParser', () => {
       expect(read(text)).equal(undefined)
     })
 
-  it('needs the whole head, and ignores the data behind it', () => {
+  it('needs the complete head, and ignores the data after it', () => {
     const name = fc.string({ unit: fc.constantFrom(...'aZ09-_!~'), minLength: 1, maxLength: 12 })
     const value = fc.string({ unit: fc.constantFrom(...'a:;, "~\x80\xff'), maxLength: 20 })
     const field = fc.tuple(name, value).map(([name, value]) => `X-${name}: ${value}`)

@@ -9,12 +9,12 @@ function fed(length: number, from = 5): FixedLengthBody {
   return body
 }
 
-describe('the body of a request in the fast lane', () => {
-  it('is one text if it came with its head', () => {
+describe('the body of a request on the fast parser path', () => {
+  it('is available as one string if it arrived with its head', () => {
     expect(fed(4).takeText()).equal('caf\xe9')
   })
 
-  it('is a stream for those who listen first', async () => {
+  it('is a stream if a listener was attached first', async () => {
     const body = fed(4)
     body.prependListener('data', () => {})
     expect(body.takeText()).equal(undefined)

@@ -1,4 +1,4 @@
-// What is said to an upstream before the body, and what is never said.
+// The request head that is sent to an upstream, and the fields that it must never contain.
 import { Readable } from 'node:stream'
 import { expect } from 'chai'
 import { Headers } from '../../../src/proxy/http/headers.ts'
@@ -90,7 +90,7 @@ describe('request head for an upstream', () => {
     })
   }
 
-  it('names an invalid header in the error, without its value', () => {
+  it('reports an invalid header in the error, without its value', () => {
     const head = () => headOf({ headers: ['Host', 'a', 'X-Key', 'secret\n'] })
     expect(head).throw(TypeError, /^Invalid character in header content \["X-Key"\]$/)
   })

@@ -1,4 +1,4 @@
-// What is read of an upstream's bytes: where an answer ends, and what is none.
+// Parsing an upstream's bytes: where a response ends, and which input is not a valid response.
 import http, { type IncomingMessage } from 'node:http'
 import { duplexPair } from 'node:stream'
 import { expect } from 'chai'
@@ -7,7 +7,9 @@ import { MalformedResponse, ResponseParser } from '../../../src/proxy/outbound/r
 import { hostileAnswers } from '../../integration/proxy/protocols/hostile/hostile-answers.ts'
 
 interface Outcome {
-  /** `open`: more is to come; `broken`: the connection ended before; `malformed`: it is none. */
+  /**
+   * `open`: more data is expected; `broken`: the connection closed early; `malformed`: not a valid response.
+   */
   readonly end: 'whole' | 'open' | 'broken' | 'malformed' | 'switched'
   readonly informed: number[]
   readonly status: number | undefined
@@ -58,7 +60,7 @@ function read(text: string, { cuts = [] as number[], method = 'GET', closes = fa
     if (closes && outcome.end === 'open' && !parser.finish()) outcome.end = 'broken'
   } catch (error) {
     expect(error).instanceOf(MalformedResponse)
-    // What is behind an answer is not its fault, but the end of the connection.
+    // Invalid data after a complete response does not invalidate that response, but closes the connection.
     outcome.canGoOn = false
     if (outcome.end !== 'whole') outcome.end = 'malformed'
   }
@@ -216,7 +218,7 @@ describe('ResponseParser', () => {
     })
   })
 
-  describe('mends, as nginx serves them,', () => {
+  describe('repairs, as nginx does,', () => {
     const empty = 'Content-Length: 0\r\n\r\n'
     const mended: [what: string, text: string, headers: string[], goesOn: boolean][] = [
       ['control characters', `${ok}Set-Cookie: a=\x01\x7f\r\n${empty}`, ['Set-Cookie', 'a=%01%7F'], true],
@@ -244,7 +246,7 @@ describe('ResponseParser', () => {
       })
   })
 
-  it('rejects a repeated framing header, and names it', () => {
+  it('rejects a repeated framing header, and reports it', () => {
     for (const line of ['Transfer-Encoding: chunked', 'Content-Length: 1']) {
       const parser = new ResponseParser()
       const none = () => {}
@@ -430,10 +432,10 @@ describe('ResponseParser', () => {
       )
     })
 
-    /** Node refuses these, or keeps a second `ETag`. */
+    /** Node rejects these, or keeps a second `ETag`. */
     const needsMending = /X : y|(?<!\r)\n|Cookie: [^\xe9]|a\[0\]|ETag.*ETag/s
 
-    it('agrees with the parser of node:http on all responses that need no mending', async () => {
+    it('agrees with the parser of node:http on all responses that need no repair', async () => {
       let taken = 0
       await fc.assert(
         fc.asyncProperty(text, method, async (text, method) => {
@@ -454,7 +456,7 @@ describe('ResponseParser', () => {
   })
 })
 
-/** What a client of node:http makes of `text`, after which the connection ends. */
+/** Returns how a node:http client parses `text`, after which the connection closes. */
 async function readByNode(text: string, method: string) {
   const [ours, theirs] = duplexPair()
   const request = http.request({ method, createConnection: () => ours })

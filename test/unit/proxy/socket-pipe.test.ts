@@ -25,14 +25,14 @@ describe('a socket pipe', () => {
     await turnOver()
   })
 
-  /** Runs one turn of the event loop in which a connection is accepted. */
+  /** Runs one event loop iteration in which a connection is accepted. */
   async function acceptingTurn(input?: () => void): Promise<void> {
     writes.onAccept()
     input?.()
     await turnOver()
   }
 
-  it('writes the small reads of a turn together at its end, and checks memory for each', async () => {
+  it('writes the small reads of an event loop iteration together at its end, and checks memory for each', async () => {
     from.write('one, ')
     from.write('two')
     expect(written).to.deep.equal([])

@@ -44,7 +44,7 @@ describe('the index of stream routes', () => {
     expect(match(index, 'db.example')).to.equal(undefined)
   })
 
-  it('needs address and port of one element, and an element of each list', () => {
+  it('requires address and port to match in the same element, and a matching element in each list', () => {
     expect(matches({ sources: [{ ip: '10.0.0.2' }, { ip: '10.0.0.1', port: 4000 }] })).to.equal(true)
     expect(
       matches({
@@ -66,7 +66,7 @@ describe('the index of stream routes', () => {
     expect(takes('udp')).to.deep.equal([false, false])
   })
 
-  it('asks TLS clients for the server name, and plain clients only for the addresses', () => {
+  it('matches TLS clients by the server name, and plain clients only by the addresses', () => {
     const named = { snis: ['DB.example'], destinations: port }
     const results = ['db.example', 'other.example', '', undefined].map((name) => matches(named, name))
     expect(results).to.deep.equal([true, false, false, true])

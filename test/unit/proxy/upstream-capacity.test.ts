@@ -39,7 +39,7 @@ describe('the capacity of an upstream with a threshold of 50%', () => {
       expect(canServe(liveOf(now), { threshold: 50, targets })).to.equal(serves)
     })
 
-  it('follows the present threshold if the plan leaves the targets alone', () => {
+  it('uses the current threshold if the plan leaves the targets alone', () => {
     expect(canServe(liveOf([up('a'), down('b')]))).to.equal(false)
     expect(canServe(liveOf([up('a'), up('b'), down('c')]))).to.equal(true)
   })

@@ -5,7 +5,7 @@ import { int32 } from '../../support/proxy/http2-frames.ts'
 const messageOf = (bytes: number) => Buffer.concat([Buffer.of(0), int32(bytes), Buffer.alloc(bytes, 'abc')])
 
 describe('the messages of a gRPC response', () => {
-  it('pass as soon as they are whole, and large ones in parts, however the chunks are cut', () => {
+  it('pass as soon as they are complete, and large ones in parts, however the chunks are split', () => {
     const all = Buffer.concat([0, 10, 300, 70_000, 0, 20].map(messageOf))
     const ends = [0, 5, 20, 325, 70_330, 70_335, 70_360]
     for (const step of [3, 5, 7, 11, 326, 16_384, 70_332]) {
@@ -23,7 +23,7 @@ describe('the messages of a gRPC response', () => {
     }
   })
 
-  it('give up an incomplete message at the end', () => {
+  it('are released unchanged at the end of the response if they are incomplete', () => {
     const messages = new GrpcMessageBuffer()
     const half = messageOf(10).subarray(0, 8)
     expect(messages.pass(half)).length(0)

@@ -30,7 +30,7 @@ describe('the settings with admin tokens', () => {
     expect(requiresToken(valuesOf({}))).to.equal(false)
   })
 
-  it('allow users only beside a token that can write, or a file for one', () => {
+  it('allow enforce_rbac only together with a write token, or a file for one', () => {
     const faultsOf = (given: object) =>
       rbacIssues(valuesOf({ enforce_rbac: true, ...given })).map(({ property }) => property)
     for (const given of [{}, { admin_api_read_tokens: ['a'] }, { admin_api_read_tokens_file: 'a' }])
@@ -44,7 +44,7 @@ describe('the settings with admin tokens', () => {
       expect(faultsOf(given)).to.deep.equal([])
   })
 
-  it('warn of a secret below 16 characters and of a bad name, unless their file has done so', () => {
+  it('warn of a secret below 16 characters and of an invalid name, unless their file has already caused that warning', () => {
     const warned = (given: object) =>
       tokenWarnings(valuesOf(given))
         .map(({ property, reason }) => `${property} ${reason}`)
@@ -68,7 +68,7 @@ describe('a file with admin tokens', () => {
     })
   })
 
-  it('has a single token on one line, in which a comma is no separator', () => {
+  it('has a single token on one line, in which a comma is not a separator', () => {
     expect(single(`${secret},#1\n`)).to.deep.equal({ value: `${secret},#1`, warnings: [] })
     const { value, warnings } = single(`${secret}\n${secret}`)
     expect([value, warnings.length]).to.deep.equal([undefined, 1])
@@ -81,7 +81,7 @@ describe('a file with admin tokens', () => {
     })
   })
 
-  it('admits nobody by a line with a mistake in any of its tokens', () => {
+  it('accepts no token from a line with a mistake in any of its tokens', () => {
     for (const [entry, reason] of [
       ['ci:""', 'its token is empty'],
       ['ci:{{token}}', 'a placeholder'],

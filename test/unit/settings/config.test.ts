@@ -62,7 +62,7 @@ describe('a configuration', () => {
     }
     const max = (value: number) => ({ TROOP_PROXY_CONNECTIONS_MAX: String(value) })
 
-    it('follows from the limit of open files', async () => {
+    it('is derived from the limit of open files', async () => {
       const connections = async (filesMax: number | undefined) => (await loaded(filesMax)).connectionsMax
       expect(await connections(undefined)).to.equal(16_384)
       expect(await connections(1_048_576)).to.equal(16_384)
@@ -106,7 +106,7 @@ describe('a configuration', () => {
       expect(Object.isFrozen(config)).to.equal(true)
     })
 
-    it('is rejected if a named file is missing', async () => {
+    it('is rejected if an explicitly given file is missing', async () => {
       const error = await loadConfig({ path: 'none.yml', env: {}, cwd: dir }).catch((thrown) => thrown)
       expect(error.message).to.equal(`No configuration file at: ${dir}/none.yml`)
       expect(error.code).to.equal('configuration-missing')
@@ -140,7 +140,7 @@ postgres: {host: DB.internal, port: "5433", password: 0123}
       })
     })
 
-    it('accepts white space and encodings of web pages and Windows', async () => {
+    it('accepts white space and encodings that come from web pages and Windows', async () => {
       const { config } = await load(
         '\ufeffworkers:\u00a02\r\npostgres:\r\n\thost:\u00a0db\u00a0\u00a0# ours\r\n\tpassword: "a\u00a0b"\r\n',
       )
@@ -352,7 +352,7 @@ nginx: "worker_processes 1;"
     })
   })
 
-  describe('with a contradiction is rejected:', () => {
+  describe('is rejected if it has', () => {
     it('a public Admin API without a token', async () => {
       expect((await faults('admin_api_listen: 0.0.0.0:8001'))[0]).to.match(
         /^admin_api_listen: other machines/,
@@ -389,7 +389,7 @@ nginx: "worker_processes 1;"
       expect((await load('')).config.admin_api_ssl_listen).to.equal(undefined)
     })
 
-    it('two Admin APIs on one port, only if both are named', async () => {
+    it('two Admin APIs on one port, but only if both are set explicitly', async () => {
       const usual = [{ host: '127.0.0.1', port: 8001 }]
       const { config } = await load('admin_listen: 127.0.0.1:8001')
       expect([config.admin_listen, config.admin_api_listen]).to.deep.equal([usual, undefined])

@@ -43,7 +43,7 @@ describe("Kong's variables", () => {
     return describeIssues(error.faults).map(({ cause, remedies }) => [cause, ...remedies].join('; '))
   }
 
-  it('turn gzip on, with the words of nginx', async () => {
+  it("turn gzip on, with nginx's values", async () => {
     const config = await configOf({
       KONG_NGINX_HTTP_GZIP: 'off',
       KONG_NGINX_PROXY_GZIP: 'ON',
@@ -65,7 +65,7 @@ describe("Kong's variables", () => {
     })
   })
 
-  it('still start a node with an invalid value for gzip, and name it', async () => {
+  it('still start a node with an invalid value for gzip, and report it', async () => {
     const loaded = await load({ KONG_NGINX_HTTP_GZIP_COMP_LEVEL: '12' })
     expect(loaded.config['proxy.gzip_comp_level']).to.equal(1)
     expect(loaded.warnings.map(({ property }) => property)).to.include('KONG_NGINX_HTTP_GZIP_COMP_LEVEL')
@@ -89,7 +89,7 @@ describe("Kong's variables", () => {
     expect(await faultsOf({ KONG_UNTRUSTED_LUA: 'false' })).to.match(/use on, off or sandbox/)
   })
 
-  it("give the rate of traces, which is Kong's default once tracing is mentioned", async () => {
+  it("set the trace sampling rate, which is Kong's default once tracing is mentioned", async () => {
     const rateOf = async (env: Variables) => (await load(env)).config['proxy.trace_sampling_rate']
     expect(await rateOf({})).to.equal(1)
     expect(await rateOf({ KONG_TRACING_INSTRUMENTATIONS: 'all' })).to.equal(0.01)
@@ -130,7 +130,7 @@ describe("Kong's variables", () => {
     expect([config.custom_plugins, warnings]).to.deep.equal([[folder], []])
   })
 
-  it("name a copy of one of Kong's plugins until it replaces the shipped one, but not a whole Kong", async () => {
+  it("warn of a copy of one of Kong's plugins unless it replaces the shipped one, but not of a full Kong installation", async () => {
     const folder = join(dir, 'copies/kong/plugins/jwt')
     await mkdir(folder, { recursive: true })
     await writeFile(join(folder, 'handler.lua'), '')
@@ -148,7 +148,7 @@ describe("Kong's variables", () => {
   })
 
   describe('without kong_env', () => {
-    it('have no effect, and each notice names the replacement or says that there is no need for one', async () => {
+    it('have no effect, and each notice gives the replacement, or states that none is needed', async () => {
       const env = {
         TROOP_KONG_ENV: 'false',
         KONG_DECLARATIVE_CONFIG: '/kong.yml',
@@ -165,7 +165,7 @@ describe("Kong's variables", () => {
       ])
     })
 
-    it("lend their words to Troop's own settings", async () => {
+    it("still have their values, such as auto and off, accepted by Troop's own settings", async () => {
       const plain = await configOf({ TROOP_KONG_ENV: 'false' })
       const config = await configOf({
         TROOP_KONG_ENV: 'false',
@@ -181,7 +181,7 @@ describe("Kong's variables", () => {
   describe('for the database', () => {
     const server = { KONG_PG_HOST: 'db', KONG_DECLARATIVE_CONFIG: '/kong.yml' }
 
-    it('pass for a Kong without a database only with the embedded server', async () => {
+    it('make the node act as a DB-less Kong only with the embedded server', async () => {
       const cases: [Record<string, string>, boolean][] = [
         [{ KONG_DATABASE: 'off' }, true],
         [{ KONG_KIC: 'on' }, true],
@@ -194,7 +194,7 @@ describe("Kong's variables", () => {
         expect(isDbless(await configOf(env)), JSON.stringify(env)).to.equal(expected)
     })
 
-    it('apply the file to the embedded server with KONG_DATABASE=off, also beside KONG_PG_HOST', async () => {
+    it('apply the file to the embedded server with KONG_DATABASE=off, even with KONG_PG_HOST', async () => {
       const config = await configOf({ ...server, KONG_DATABASE: 'off', KONG_PG_SSL_CERT: '/client.crt' })
       expect(config).to.deep.include({ database: undefined, apply: ['/kong.yml'] })
     })
@@ -208,7 +208,7 @@ describe("Kong's variables", () => {
       }
     })
 
-    it('run the embedded server if no variable names a server', async () => {
+    it('run the embedded server if no variable specifies a server', async () => {
       expect((await configOf({})).database).to.equal(undefined)
     })
 
@@ -237,8 +237,8 @@ describe("Kong's variables", () => {
     })
   })
 
-  describe("beside Troop's own settings", () => {
-    it('give way, with a notice', async () => {
+  describe("combined with Troop's own settings", () => {
+    it('are overridden by them, with a notice', async () => {
       const env = { KONG_LOG_LEVEL: 'debug', TROOP_LOG_LEVEL: 'warn' }
       const config = await configOf(env)
       expect(config.log_level).to.equal('warn')
@@ -248,12 +248,12 @@ describe("Kong's variables", () => {
       ])
     })
 
-    it('give way to a database that is off', async () => {
+    it('are overridden by a database setting of off', async () => {
       const config = await configOf({ KONG_DATABASE: 'postgres', KONG_PG_HOST: 'db', TROOP_DATABASE: 'off' })
       expect(config.database).to.equal(undefined)
     })
 
-    it('add no file to the text of a gateway', async () => {
+    it('add no declarative file if Troop has its configuration as a string', async () => {
       const config = await configOf({
         KONG_DECLARATIVE_CONFIG: '/kong.yml',
         TROOP_APPLY_TEXT: 'services: []',
@@ -261,7 +261,7 @@ describe("Kong's variables", () => {
       expect(config.apply).to.deep.equal([])
     })
 
-    it('give way to a secret from a file', async () => {
+    it('are overridden by a secret from a file', async () => {
       const config = await configOf({ KONG_PG_PASSWORD: 'old', TROOP_POSTGRES_PASSWORD_FILE: file })
       expect(config['postgres.password']).to.equal('content')
     })
@@ -287,7 +287,7 @@ describe("Kong's variables", () => {
       expect(written).to.include({ admin_listen: '127.0.0.1:8002', admin_api_listen: '127.0.0.1:8001' })
     })
 
-    it("start with an Admin API for other machines and no token, which Troop's own setting does not", async () => {
+    it("allow a public Admin API without a token, which Troop's own setting does not", async () => {
       expect((await configOf({ KONG_ADMIN_LISTEN: '0.0.0.0:8001' })).fromKong).to.contain('admin_listen')
       const both = { KONG_ADMIN_LISTEN: '0.0.0.0:8001', TROOP_ADMIN_LISTEN: '0.0.0.0:8002' }
       expect((await faultsOf(both)).join()).to.contain('no token is required')
@@ -299,7 +299,7 @@ describe("Kong's variables", () => {
       expect(written).to.include({ admin_listen: 'off', admin_ssl_listen: 'off', admin_api_listen: 'off' })
     })
 
-    it("take the client's address from X-Real-IP only if Kong's variable names the trusted proxies", async () => {
+    it("take the client's address from X-Real-IP only if Kong's variable lists the trusted proxies", async () => {
       const ofKong = await configOf({ KONG_TRUSTED_IPS: '10.0.0.0/8' })
       expect(ofKong).to.include({ real_ip_header: 'X-Real-IP', real_ip_recursive: false })
       const own = await configOf({ TROOP_TRUSTED_IPS: '10.0.0.0/8' })
@@ -317,7 +317,7 @@ describe("Kong's variables", () => {
       expect(config.fromKong).to.include('admin_listen')
     })
 
-    it('never open the Admin API further for the sake of the Manager', async () => {
+    it('never expose the Admin API more widely for the sake of the Manager', async () => {
       for (const admin of ['', 'off', '127.0.0.1:8001', '10.0.0.1:8001', '0.0.0.0:8444 ssl']) {
         const { config, warnings } = await load({
           KONG_ADMIN_LISTEN: admin,
@@ -328,7 +328,7 @@ describe("Kong's variables", () => {
       }
     })
 
-    it("say that the Manager's default port is closed, if its URL is set", async () => {
+    it("report that the Manager's default port is closed, if its URL is set", async () => {
       const warningsOf = async (env: Record<string, string>) =>
         (await load({ KONG_ADMIN_GUI_URL: 'http://localhost:8002', ...env })).warnings
       const admin = { KONG_ADMIN_LISTEN: '0.0.0.0:8001' }
@@ -346,7 +346,7 @@ describe("Kong's variables", () => {
     })
   })
 
-  it('send logs where the image of Kong sends them', async () => {
+  it("send logs where Kong's Docker image sends them", async () => {
     expect(await configOf({})).to.include({ 'proxy.access_log': '/dev/stdout' })
     const config = await configOf({
       KONG_PREFIX: '/run/kong',
@@ -363,7 +363,7 @@ describe("Kong's variables", () => {
     })
   })
 
-  it('read the sizes and times of nginx, and let the inner block win', async () => {
+  it('read the sizes and times of nginx, and prefer the directive of the inner block', async () => {
     const config = await configOf({
       KONG_NGINX_PROXY_KEEPALIVE_TIMEOUT: '80 60',
       KONG_NGINX_HTTP_KEEPALIVE_TIMEOUT: '5s',
@@ -394,7 +394,7 @@ describe("Kong's variables", () => {
     expect(await configOf(custom)).to.include({ ssl_min_version: '1.2', ssl_ciphers: 'ECDHE+CHACHA20' })
   })
 
-  it("take a missing bundle of Kong's image for the system's authorities, but no other missing file", () => {
+  it("use the system's CAs if the CA bundle of Kong's image is missing, but not for other missing files", () => {
     const authorityOf = (path: string, exists: boolean) => {
       const variables = kongVariables({ KONG_NGINX_HTTP_LUA_SSL_TRUSTED_CERTIFICATE: path })
       const { given } = translateVariables(variables, {
@@ -411,7 +411,7 @@ describe("Kong's variables", () => {
     expect(authorityOf('/own.crt', false)).to.equal('/own.crt')
   })
 
-  it('take certificates and keys as paths, as PEM and in base64, and mask the texts', async () => {
+  it('take certificates and keys as paths, as PEM and in base64, and mask the inline values', async () => {
     const pem = '-----BEGIN PRIVATE KEY-----\nhunter2hunter2hunter2\n-----END PRIVATE KEY-----'
     const config = await configOf({
       KONG_SSL_CERT: file,
@@ -423,7 +423,7 @@ describe("Kong's variables", () => {
     expect(JSON.stringify(maskConfiguration(config))).not.to.include('hunter2')
   })
 
-  it('read lists of headers, ports and name servers, and refuse their faults', async () => {
+  it('read lists of headers, ports and name servers, and reject invalid ones', async () => {
     const config = await configOf({
       KONG_HEADERS: 'Via, X-Kong-Upstream-Status',
       KONG_PORT_MAPS: '80:8000, 443:8443',
@@ -444,7 +444,7 @@ describe("Kong's variables", () => {
     expect(origins).to.have.members(Object.keys(wrong))
   })
 
-  it('read the times to live of the chosen DNS client first, and skip a value that is no number', async () => {
+  it('read the TTLs of the chosen DNS client first, and skip a value that is not a number', async () => {
     const both = { KONG_DNS_VALID_TTL: '5', KONG_RESOLVER_VALID_TTL: '0.5', KONG_RESOLVER_ERROR_TTL: '2' }
     expect(await configOf({ ...both, KONG_DNS_NOT_FOUND_TTL: '1', KONG_DNS_STALE_TTL: 'off' })).to.include({
       'dns.valid_ttl': 5000,
@@ -474,7 +474,7 @@ describe("Kong's variables", () => {
     }
   })
 
-  it('drop blanks, skip empty values, and take only on and true for on', async () => {
+  it('trim spaces, skip empty values, and treat only on and true as on', async () => {
     const { config, warnings } = await load({
       KONG_PG_HOST: ' db ',
       KONG_PG_PORT: ' ',
@@ -488,7 +488,7 @@ describe("Kong's variables", () => {
     expect(await faultsOf({ KONG_DATABASE: 'OFF' })).to.match(/^KONG_DATABASE: must be postgres or off/)
   })
 
-  it('skip the variables of Kubernetes and of start scripts without a word', async () => {
+  it('skip the variables of Kubernetes and of start scripts silently', async () => {
     const { config, notices } = await load({
       KONG_PORT: 'tcp://10.0.0.1:80',
       KONG_PG_PORT: 'tcp://10.0.0.2:5432',
@@ -503,7 +503,7 @@ describe("Kong's variables", () => {
     expect(config.database).to.equal(undefined)
   })
 
-  it('name each variable that only tunes nginx once', async () => {
+  it('report each variable that only tunes nginx once', async () => {
     const env = {
       KONG_NGINX_PROXY_PROXY_BUSY_BUFFERS_SIZE: '160k',
       KONG_NGINX_PROXY_PROXY_BUFFERS: '64 160k',
@@ -518,7 +518,7 @@ describe("Kong's variables", () => {
     expect(await noticesOf(env)).to.have.members(expected)
   })
 
-  it('name a difference that clients can see, unless the value asks for what Troop does', async () => {
+  it('report a difference that clients can see, unless the value asks for what Troop does', async () => {
     for (const [name, differing, same] of [
       ['KONG_SSL_SESSION_TICKETS', 'off', 'on'],
       ['KONG_NGINX_HTTP_CHARSET', 'off', 'UTF-8'],
@@ -556,7 +556,7 @@ describe("Kong's variables", () => {
     }
   })
 
-  it('open the ports for TCP and TLS, and name the ones for UDP', async () => {
+  it('open the ports for TCP and TLS, and report those for UDP as unsupported', async () => {
     const { config, warnings } = await load({
       KONG_STREAM_LISTEN: '0.0.0.0:9000 reuseport, 0.0.0.0:9000 udp, 0.0.0.0:9443 ssl',
     })
@@ -578,14 +578,14 @@ describe("Kong's variables", () => {
     }
   })
 
-  it('stop the start for a directive that may guard connections, if a port takes them', async () => {
+  it('prevent startup for a directive that may restrict stream connections, if a stream port is open', async () => {
     const directive = { KONG_NGINX_SPROXY_DENY: 'all' }
     expect(await noticesOf({ ...directive, KONG_STREAM_LISTEN: 'off' })).to.match(/no stream_listen/)
     for (const name of ['KONG_STREAM_LISTEN', 'TROOP_STREAM_LISTEN'])
       expect(await faultsOf({ ...directive, [name]: '0.0.0.0:9000' })).to.match(/^KONG_NGINX_SPROXY_DENY/)
   })
 
-  it('send the PROXY header to services, and the inner block of nginx decides', async () => {
+  it("send the PROXY header to services, as the directive of nginx's inner block specifies", async () => {
     const open = { KONG_STREAM_LISTEN: '0.0.0.0:9000' }
     const sends = async (env: Variables) => (await configOf({ ...open, ...env })).stream_proxy_protocol
     expect(await sends({})).to.equal(false)
@@ -597,7 +597,7 @@ describe("Kong's variables", () => {
     expect(await faultsOf({ ...open, KONG_NGINX_SPROXY_PROXY_PROTOCOL: 'v2' })).to.match(/must be on or off/)
   })
 
-  it('stand beside an outgoing proxy, whose password is never shown', async () => {
+  it('can be combined with an outgoing proxy, whose password is never shown', async () => {
     const env = {
       TROOP_OUTGOING_PROXY: 'http://me:secret@proxy.test:3128',
       TROOP_OUTGOING_PROXY_EXCEPTIONS: '.Corp.test, *.bücher.test., [::1], 10.0.0.0/8',
@@ -618,7 +618,7 @@ describe("Kong's variables", () => {
     expect((await configOf({ HTTPS_PROXY: env.TROOP_OUTGOING_PROXY })).outgoing_proxy).to.equal(undefined)
   })
 
-  it('turn users on, but not without a token for emergencies', async () => {
+  it('turn RBAC users on, but not without an emergency token', async () => {
     const env = { KONG_ENFORCE_RBAC: 'on' }
     expect((await configOf({ ...env, TROOP_ADMIN_API_TOKEN: 'sesame' })).enforce_rbac).to.equal(true)
     expect((await configOf({ KONG_ENFORCE_RBAC: 'off' })).enforce_rbac).to.equal(false)
@@ -628,7 +628,7 @@ describe("Kong's variables", () => {
     )
   })
 
-  it("demand keys for Kong's keyring, and say that its other variables do nothing", async () => {
+  it("demand keys for Kong's keyring, and report that its other variables do nothing", async () => {
     const env = { KONG_KEYRING_ENABLED: 'on' }
     for (const keys of [{}, { TROOP_KEYRING_KEYS: ',' }])
       expect(await faultsOf({ ...env, ...keys })).to.match(/requires keyring_keys/)
@@ -654,7 +654,7 @@ describe("Kong's variables", () => {
     expect(await configOf(harmless)).to.deep.equal(await configOf({}))
   })
 
-  it('lead from lua_shared_dict to the sizes of dictionaries, which must fit the memory', async () => {
+  it('map lua_shared_dict to the sizes of dictionaries, which must fit the memory', async () => {
     const config = await configOf({ KONG_NGINX_HTTP_LUA_SHARED_DICT: 'bans  96m; lua_shared_dict b 32768K;' })
     const mb = 2 ** 20
     const sizesIn = (limitMb: number) => [...dictionarySizes(config['lua.shared_dicts'], limitMb * mb)]
@@ -669,7 +669,7 @@ describe("Kong's variables", () => {
     expect(dictionaryWarnings(config['lua.shared_dicts'], 256 * mb)[0]?.reason).to.include('50%')
   })
 
-  it('lead from proxy_next_upstream and its limits to the settings for retries', async () => {
+  it('map proxy_next_upstream and its limits to the settings for retries', async () => {
     const config = await configOf({
       KONG_NGINX_PROXY_PROXY_NEXT_UPSTREAM: 'error timeout updating http_502 non_idempotent',
       KONG_NGINX_HTTP_PROXY_NEXT_UPSTREAM_TRIES: '2',
@@ -699,7 +699,7 @@ describe("Kong's variables", () => {
       expect((await warningsOf(partial))[0]?.reason).to.include(lost)
     })
 
-  describe('that guard something', () => {
+  describe('for security features that Troop lacks', () => {
     const guards: Variables = {
       KONG_ENFORCE_RBAC: 'both',
       KONG_ADMIN_GUI_AUTH: 'basic-auth',
@@ -721,12 +721,12 @@ describe("Kong's variables", () => {
       KONG_NGINX_LOCATION_A_NEW_DIRECTIVE: 'on',
     }
 
-    it('stop the start, all at once', async () => {
+    it('prevent startup, and are all reported at once', async () => {
       const faults = await faultsOf({ KONG_PG_HOST: 'db', ...guards })
       expect(faults.map((fault) => fault.split(':')[0])).to.have.members(Object.keys(guards))
     })
 
-    it('pass with values that ask for nothing more than Troop does', async () => {
+    it('are accepted with values that ask for nothing more than Troop does', async () => {
       const notices = await noticesOf({
         KONG_ROLE: 'traditional',
         KONG_ENFORCE_RBAC: 'off',
@@ -761,13 +761,13 @@ describe("Kong's variables", () => {
       expect(config).to.include({ 'postgres.password': 'right', vault_env_prefix: 'app_' })
     })
 
-    it('never take a reference without a value for the password', async () => {
+    it('never use a reference without a value as the password', async () => {
       for (const reference of ['{vault://env/missing}', '{vault://aws/db/password}']) {
         expect(await faultsOf({ KONG_PG_PASSWORD: reference })).to.match(/^KONG_PG_PASSWORD: /)
       }
     })
 
-    it('keep them out of every message', async () => {
+    it('keep secrets out of every message', async () => {
       const key = `-----BEGIN PRIVATE KEY-----\n${'hunter2'.repeat(12)}\n-----END PRIVATE KEY-----`
       const encoded = Buffer.from(key).toString('base64')
       const faults = await faultsOf({

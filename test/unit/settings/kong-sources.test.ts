@@ -31,30 +31,30 @@ describe("the sources of Kong's settings", () => {
     expect(config).to.include({ 'postgres.host': 'other', 'postgres.port': 5432 })
   })
 
-  it('refuse a guard in kong.conf with its line', async () => {
+  it('reject an unsupported security setting in kong.conf, with its line', async () => {
     const { faults } = await failureOf('\nnginx_proxy_deny = all')
     expect(faults[0]).to.include({ property: 'KONG_NGINX_PROXY_DENY', place: `${dir}/kong.conf:2` })
   })
 
-  it('refuse a kong.conf that is named but missing, and read none without kong_env', async () => {
+  it('reject a kong.conf that is specified but missing, and read none without kong_env', async () => {
     const missing = { TROOP_KONG_CONF: 'other.conf' }
     expect((await failureOf('', missing)).code).to.equal('configuration-missing')
     expect((await load('', { ...missing, TROOP_KONG_ENV: 'false' })).kong_env).to.equal(false)
   })
 
-  it('take a value from the file that a variable names', async () => {
+  it('take a value from the file that a variable points to', async () => {
     const config = await load('pg_password = old', { KONG_PG_PASSWORD_FILE: 'secret' })
     expect(config['postgres.password']).to.equal('from # a file')
   })
 
-  it('refuse such a file if it is missing, or if the value is given too', async () => {
+  it('reject a _FILE variable if its file is missing, or if the value is given too', async () => {
     const missing = await failureOf('', { KONG_PG_PASSWORD_FILE: 'other' })
     expect(missing.faults[0]).to.include({ reason: 'there is no such file' })
     const both = await failureOf('', { KONG_PG_PASSWORD_FILE: 'secret', KONG_PG_PASSWORD: 'a' })
     expect(both.faults[0]).to.include({ reason: 'KONG_PG_PASSWORD is also set' })
   })
 
-  it('apply the text of a file only without a database and without a file', async () => {
+  it('apply KONG_DECLARATIVE_CONFIG_STRING only without a database and without a declarative file', async () => {
     const text = { KONG_DECLARATIVE_CONFIG_STRING: '{"_format_version":"3.0"}' }
     expect((await load('database = off', text)).apply_text).to.equal(text.KONG_DECLARATIVE_CONFIG_STRING)
     expect((await load('database = postgres', text)).apply_text).to.equal(undefined)

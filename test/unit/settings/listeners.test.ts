@@ -14,7 +14,7 @@ function load(settings: Settings) {
   return loadConfig({ path: '/dev/null', env, openFilesMax: undefined })
 }
 
-function faultsOf(settings: Settings): Promise<string[]> {
+function errorsOf(settings: Settings): Promise<string[]> {
   return load(settings).then(
     () => [],
     ({ faults }: ConfigurationInvalid) => faults.map(({ property, reason }) => `${property}: ${reason}`),
@@ -22,7 +22,7 @@ function faultsOf(settings: Settings): Promise<string[]> {
 }
 
 describe('the settings of listeners', () => {
-  it("take Kong's default, and show it as it was written", async () => {
+  it("accept Kong's default, and show it as it was written", async () => {
     const text = '0.0.0.0:8000 reuseport backlog=16384, 0.0.0.0:8443 http2 ssl reuseport backlog=16384'
     const { config } = await load({ proxy_listen: text })
     expect(config.proxy_listen[1]).to.include({ host: '0.0.0.0', port: 8443, ssl: true, backlog: 16384 })
@@ -49,7 +49,7 @@ describe('the settings of listeners', () => {
     })
   }
 
-  it('close both Admin APIs with admin_listen off, unless the older one is named', async () => {
+  it('close both Admin APIs with admin_listen off, unless the Kong 0.8 one is set explicitly', async () => {
     const older = async (settings: Settings) =>
       formatListeners((await load(settings)).config.admin_api_listen ?? [])
     expect(await older({ admin_listen: 'off' })).to.equal('off')
@@ -58,15 +58,15 @@ describe('the settings of listeners', () => {
   })
 
   it('need a token if any entry of an Admin API is open to other machines', async () => {
-    expect(await faultsOf({ admin_listen: '127.0.0.1:8002, [0:0:0:0:0:0:0:1]:8002' })).to.deep.equal([])
-    expect((await faultsOf({ admin_listen: '127.0.0.1:8002, [::]:8444 ssl' })).join()).to.match(
+    expect(await errorsOf({ admin_listen: '127.0.0.1:8002, [0:0:0:0:0:0:0:1]:8002' })).to.deep.equal([])
+    expect((await errorsOf({ admin_listen: '127.0.0.1:8002, [::]:8444 ssl' })).join()).to.match(
       /^admin_listen: other machines/,
     )
   })
 
-  it('refuse an unknown flag, a missing comma, and off among addresses', async () => {
+  it('reject an unknown flag, a missing comma, and off among addresses', async () => {
     const faults = await Promise.all(
-      [':443 tls', ':80 :81', ':80, off'].map((proxy_listen) => faultsOf({ proxy_listen })),
+      [':443 tls', ':80 :81', ':80, off'].map((proxy_listen) => errorsOf({ proxy_listen })),
     )
     expect(faults.flat()).to.deep.equal([
       'proxy_listen: tls is not a listener flag',
@@ -78,10 +78,10 @@ describe('the settings of listeners', () => {
   it('let IPv4 and IPv6 share a port, unless [::] takes both', async () => {
     const { config } = await load({ proxy_listen: '0.0.0.0:80, [::]:80, [::]:81' })
     expect(config.proxy_listen.map(({ ipv6Only }) => ipv6Only)).to.deep.equal([undefined, true, undefined])
-    expect(await faultsOf({ proxy_listen: '0.0.0.0:80, [::]:80 ipv6only=off' })).to.deep.equal([
+    expect(await errorsOf({ proxy_listen: '0.0.0.0:80, [::]:80 ipv6only=off' })).to.deep.equal([
       'proxy_listen: lists this port twice',
     ])
-    expect(await faultsOf({ proxy_listen: '[::]:8443' })).to.deep.equal([
+    expect(await errorsOf({ proxy_listen: '[::]:8443' })).to.deep.equal([
       'proxy_listen_ssl: is the same port as proxy_listen',
     ])
   })
@@ -92,7 +92,7 @@ describe('the settings of listeners', () => {
     expect((await load({ proxy_listen, trusted_ips: '10.0.0.1' })).warnings).to.deep.equal([])
   })
 
-  it('listen for other nodes on IPv6 if that is advertised, and else warn', async () => {
+  it('listen for other nodes on IPv6 if that is advertised, and warn otherwise', async () => {
     const advertise = { 'cluster.advertise': '[fd00:0::3]:7946' }
     const { config, warnings } = await load(advertise)
     expect([config.cluster_listen.host, config['cluster.advertise']?.host, warnings]).to.deep.equal([

@@ -31,14 +31,14 @@ describe('the settings under a memory limit', () => {
     expect([cacheShare(Infinity), copyQueueBytes(Infinity)]).to.deep.equal([1, 256 * mb])
   })
 
-  it('have one worker, small caches and all connections in 256 MB', async () => {
+  it('have one worker, small caches and the full connection limit in 256 MB', async () => {
     expect((await load(256)).config.workers).to.equal(1)
     expect(await sizesIn(256, {})).to.deep.equal([10, 10, 16_384])
     expect(semiSpaceMb(256 * mb)).to.equal(4)
     expect([cacheShare(256 * mb), copyQueueBytes(256 * mb)]).to.deep.equal([10 / 128, 64 * mb])
   })
 
-  it('leave room for the program beyond the thresholds of the budget', () => {
+  it('leave memory for the program beyond the thresholds of the budget', () => {
     const thresholdsMb = (limitMb: number) =>
       Object.values(pressureThresholds(limitMb * mb)).map((bytes) => Math.round(bytes / mb))
     expect(thresholdsMb(256)).to.deep.equal([168, 196, 206, 216, 226, 240, 248])
@@ -52,7 +52,7 @@ describe('the settings under a memory limit', () => {
     }
   })
 
-  it("take the user's values, and warn if these cannot fit", async () => {
+  it("use the user's values, and warn if these cannot fit", async () => {
     const own = { TROOP_WORKERS: '2', TROOP_MEMORY_CACHE_SIZE: '128', TROOP_PROXY_CONNECTIONS_MAX: '9000' }
     expect(await sizesIn(256, own)).to.deep.equal([128, 10, 9000])
     expect(await warningsIn(256, own)).to.deep.equal([

@@ -21,7 +21,7 @@ describe('parsing a file', () => {
 })
 
 describe('parsing the environment', () => {
-  it('ignores empty and foreign variables', () => {
+  it('ignores empty and unrelated variables', () => {
     const reading = parseEnvironment({
       HOME: '/x',
       TROOP_WORKERS: '',

@@ -26,7 +26,7 @@ async function load(env: Variables) {
   return { config: loaded.config, notices: lines(notices), warnings: lines(loaded.warnings) }
 }
 
-async function faultsOf(env: Variables): Promise<string[]> {
+async function errorsOf(env: Variables): Promise<string[]> {
   const error = await load(env).catch((error: unknown) => error)
   return error instanceof ConfigurationInvalid ? lines(error.faults) : []
 }
@@ -36,7 +36,7 @@ describe('the role of a node', () => {
   const controlPlane = { ...pair, TROOP_ROLE: 'control_plane' }
   const dataPlane = { ...pair, TROOP_ROLE: 'data_plane', TROOP_CLUSTER_CONTROL_PLANE: 'one:8005, [::1]:8005' }
 
-  it('ignores the settings of links by default, with a notice', async () => {
+  it('ignores the hybrid mode settings by default, with a notice', async () => {
     const { config, notices } = await load({
       TROOP_CLUSTER_CERT: '/missing',
       TROOP_PROXY_LISTEN: '0.0.0.0:8005',
@@ -64,21 +64,21 @@ describe('the role of a node', () => {
   })
 
   for (const name of ['TROOP_PROXY_LISTEN', 'TROOP_PROXY_LISTEN_SSL', 'TROOP_STREAM_LISTEN']) {
-    it(`lets a control plane with ${name} take traffic, with the usual workers`, async () => {
+    it(`lets a control plane with ${name} serve traffic, with the default number of workers`, async () => {
       const { config } = await load({ ...controlPlane, [name]: '0.0.0.0:9000' })
       expect(servesTraffic(config)).to.equal(true)
       expect(config.workers).to.equal((await load({})).config.workers)
     })
   }
 
-  it('lets a data plane revalidate only after its own join, unless it is told otherwise', async () => {
+  it('lets a data plane revalidate only after its own join, unless configured otherwise', async () => {
     expect((await load(dataPlane)).config['cluster.purge_on_join']).to.equal('self')
     const told = await load({ ...dataPlane, TROOP_CLUSTER_PURGE_ON_JOIN: 'all' })
     expect(told.config['cluster.purge_on_join']).to.equal('all')
   })
 
-  it('refuses another listener on the port for data planes', async () => {
-    expect(await faultsOf({ ...controlPlane, TROOP_STATUS_LISTEN: '0.0.0.0:8005' })).to.deep.equal([
+  it('rejects another listener on the port for data planes', async () => {
+    expect(await errorsOf({ ...controlPlane, TROOP_STATUS_LISTEN: '0.0.0.0:8005' })).to.deep.equal([
       'cluster.data_plane_listen: is the same port as status_listen',
     ])
   })
@@ -102,8 +102,8 @@ describe('the role of a node', () => {
     ])
   })
 
-  it('names all that a role lacks at once', async () => {
-    expect(await faultsOf({ TROOP_ROLE: 'data_plane', TROOP_CLUSTER_USE_PROXY: 'true' })).to.deep.equal([
+  it('reports all settings that a role lacks at once', async () => {
+    expect(await errorsOf({ TROOP_ROLE: 'data_plane', TROOP_CLUSTER_USE_PROXY: 'true' })).to.deep.equal([
       'cluster_cert: is required when role is data_plane',
       'cluster_cert_key: is required when role is data_plane',
       'cluster_control_plane: is required when role is data_plane',
@@ -111,23 +111,23 @@ describe('the role of a node', () => {
     ])
   })
 
-  it('calls an address without a port wrong, and not missing', async () => {
-    expect(await faultsOf({ ...dataPlane, TROOP_CLUSTER_CONTROL_PLANE: 'one' })).to.deep.equal([
+  it('reports an address without a port as invalid, not as missing', async () => {
+    expect(await errorsOf({ ...dataPlane, TROOP_CLUSTER_CONTROL_PLANE: 'one' })).to.deep.equal([
       'cluster_control_plane: one is not a host with a port, such as gateway.example.com:8005',
     ])
   })
 
-  it('refuses a certificate that is given twice', async () => {
-    expect(await faultsOf({ ...controlPlane, TROOP_CLUSTER_CERT: '/dev/null' })).to.deep.equal([
+  it('rejects a certificate that is given twice', async () => {
+    expect(await errorsOf({ ...controlPlane, TROOP_CLUSTER_CERT: '/dev/null' })).to.deep.equal([
       'cluster_cert: cluster_cert_text is also set',
     ])
   })
 
-  it("never lets a control plane fall back on the system's authorities", async () => {
-    expect(await faultsOf({ ...controlPlane, TROOP_CLUSTER_MTLS: 'pki' })).to.deep.equal([
+  it("never lets a control plane fall back on the system's CA certificates", async () => {
+    expect(await errorsOf({ ...controlPlane, TROOP_CLUSTER_MTLS: 'pki' })).to.deep.equal([
       'cluster_ca_cert: is required when cluster_mtls is pki',
     ])
-    expect(await faultsOf({ ...dataPlane, TROOP_CLUSTER_MTLS: 'pki' })).to.deep.equal([])
+    expect(await errorsOf({ ...dataPlane, TROOP_CLUSTER_MTLS: 'pki' })).to.deep.equal([])
   })
 
   it('warns of common names that are missing, or that nothing checks', async () => {
@@ -174,11 +174,11 @@ describe("Kong's variables for hybrid mode", () => {
     expect(config).to.deep.include({ cluster_control_plane: [], 'cluster.start_without_postgres': 'counted' })
   })
 
-  it('refuse an unknown role', async () => {
-    expect(await faultsOf({ ...dataPlane, KONG_ROLE: 'data-plane' })).to.match(/^role: must be one of/)
+  it('reject an unknown role', async () => {
+    expect(await errorsOf({ ...dataPlane, KONG_ROLE: 'data-plane' })).to.match(/^role: must be one of/)
   })
 
-  it('give a data plane a copy to start from, and never the embedded Postgres', async () => {
+  it('let a data plane start from its local copy, and never run the embedded Postgres', async () => {
     for (const KONG_ROLE of ['data_plane', 'Data_Plane']) {
       const { config, notices } = await load({ ...dataPlane, KONG_ROLE, KONG_DATABASE: 'off' })
       expect([runsEmbedded(config), isDbless(config)]).to.deep.equal([false, false])
@@ -188,7 +188,7 @@ describe("Kong's variables for hybrid mode", () => {
     }
   })
 
-  it('do not stop a data plane for Postgres or an Admin API, which it lacks', async () => {
+  it('do not stop a data plane because of settings for Postgres or an Admin API, which it lacks', async () => {
     const { config, notices } = await load({
       ...dataPlane,
       KONG_DATABASE: 'postgres',
@@ -207,7 +207,7 @@ describe("Kong's variables for hybrid mode", () => {
     expect(notices).to.match(/^KONG_PROXY_LISTEN: a control plane only proxies traffic if/)
   })
 
-  it('take certificates as text, also in base64', async () => {
+  it('accept certificates as strings, also in base64', async () => {
     expect((await load(dataPlane)).config).to.include({ cluster_cert_text: pem, cluster_cert_key_text: pem })
   })
 
@@ -229,11 +229,11 @@ describe("Kong's variables for hybrid mode", () => {
     ['KONG_CLUSTER_OCSP', 'optional', 'does not check link certificates with OCSP'],
   ] as const) {
     it(`stop a control plane with ${name}=${text}`, async () => {
-      expect((await faultsOf({ ...controlPlane, [name]: text })).join()).to.include(reason)
+      expect((await errorsOf({ ...controlPlane, [name]: text })).join()).to.include(reason)
     })
   }
 
-  it('name a forward proxy only for a data plane that uses one', async () => {
+  it('set a forward proxy only for a data plane that uses one', async () => {
     const proxyOf = async (env: Variables, KONG_CLUSTER_USE_PROXY: string) =>
       (await load({ ...env, KONG_CLUSTER_USE_PROXY, KONG_PROXY_SERVER: 'http://out:3128' })).config
         .outgoing_proxy
@@ -244,7 +244,7 @@ describe("Kong's variables for hybrid mode", () => {
     ])
   })
 
-  it('leave the shared certificate out of the trusted ones, but keep the certificate of an authority', async () => {
+  it('leave the shared certificate out of the trusted ones, but keep a CA certificate', async () => {
     const trustedBy = async (env: Variables) =>
       (await load({ ...dataPlane, ...env })).config['proxy.upstream_certificate_authority']
     expect(await trustedBy({ KONG_LUA_SSL_TRUSTED_CERTIFICATE: `system,${pem},${authority}` })).to.equal(

@@ -41,7 +41,7 @@ describe('secrets in the settings', () => {
       ({ faults }: ConfigurationInvalid) => faults.map(({ reason }) => reason).join(),
     )
 
-  it('come from files without the last line ends, and are shown nowhere', async () => {
+  it('come from files without trailing newlines, and are shown nowhere', async () => {
     await write('password', ' hush \r\n\n')
     await write('tokens', 'ann:hush1\r\nbob:hush2\n')
     await write('url', 'postgres://me@one:1,two:2/db?sslpassword=hush\n')
@@ -61,7 +61,7 @@ describe('secrets in the settings', () => {
     expect(JSON.stringify([maskConfiguration(config), withoutSecrets(config)])).not.to.include('hush')
   })
 
-  it('are refused if the file is missing, empty or not valid, or if both forms are given', async () => {
+  it('are rejected if the file is missing, empty or not valid, or if both forms are given', async () => {
     await write('empty', '\n')
     await write('text', 'hush')
     expect(await reasons({ TROOP_ADMIN_API_TOKEN_FILE: 'missing' })).to.include('cannot be read')
@@ -75,7 +75,7 @@ describe('secrets in the settings', () => {
   })
 
   for (const [form, save] of Object.entries(savedForms)) {
-    it(`skip comments and blanks in tokens and keys that are saved with ${form}`, async () => {
+    it(`skip comments and whitespace in tokens and keys that are saved with ${form}`, async () => {
       const comments = `# Team Zürich, payments\n\n  #ben:${one}\n# ${keys[1]}\n`
       await write(
         'tokens',
@@ -97,7 +97,7 @@ describe('secrets in the settings', () => {
     })
   }
 
-  it('admit nobody by a bad line, keep no removed token, and quote no secret', async () => {
+  it('accept no token from an invalid line, keep no removed token, and quote no secret', async () => {
     await write('tokens', `removed:${one}`)
     const { config } = await load({ TROOP_ADMIN_API_TOKENS_FILE: 'tokens' })
     for (const [line, reason] of [
@@ -120,7 +120,7 @@ describe('secrets in the settings', () => {
     }
   })
 
-  it('admit nobody by a file of tokens that is emptied or deleted', async () => {
+  it('admit nobody if the token file is emptied or deleted', async () => {
     const env = { TROOP_ADMIN_API_TOKENS_FILE: 'tokens', TROOP_ADMIN_API_TOKEN_FILE: 'tokens' }
     const nobody = { admin_api_tokens: [], admin_api_token: undefined }
     await write('tokens', one)
@@ -132,7 +132,7 @@ describe('secrets in the settings', () => {
     expect((await rotatedConfig(config)).config).to.deep.include(nobody)
   })
 
-  it('warn of short tokens, of a name that is none, and of several lines for one token', async () => {
+  it('warn of short tokens, of an invalid name, and of several lines for one token', async () => {
     await write('tokens', `a-long-name-does-not-help:hush\nci/cd:${one}`)
     const { warnings } = await load({
       TROOP_ADMIN_API_TOKEN_FILE: 'tokens',
@@ -158,7 +158,7 @@ describe('secrets in the settings', () => {
     }
   })
 
-  it('take only keys of 32 bytes for the keyring, and keep them while the file is not valid', async () => {
+  it('accept only keys of 32 bytes for the keyring, and keep them while the file is not valid', async () => {
     expect(await reasons({ TROOP_KEYRING_KEYS: keys.join() })).to.match(/^must be 32 bytes/)
     await write('keyring', `\ufeff# first\r\n${keys[0]}\r\n`)
     const { config } = await load({ TROOP_KEYRING_KEYS_FILE: 'keyring' })
@@ -170,7 +170,7 @@ describe('secrets in the settings', () => {
     }
   })
 
-  it('refuse a file of the keyring in working_dir, also by a link', async () => {
+  it('reject a keyring file in working_dir, even through a symbolic link', async () => {
     await mkdir(join(dir, 'work'))
     for (const name of ['work/..keys', 'work-keys']) await write(name, keys[0] as string)
     await symlink('work/..keys', join(dir, 'file-link'))
@@ -184,7 +184,7 @@ describe('secrets in the settings', () => {
     expect((await load(at('work', 'work-keys'))).config.keyring_keys).to.have.length(1)
   })
 
-  it('take a new password from a URL, but no other server', async () => {
+  it('apply a new password from a URL without a restart, but not another server', async () => {
     await write('url', 'postgres://me:old@db/x')
     const { config } = await load({ TROOP_POSTGRES_URL_FILE: 'url' })
     await write('url', 'postgres://me:new@db/x')
@@ -193,7 +193,7 @@ describe('secrets in the settings', () => {
     expect((await rotatedConfig(config)).config['postgres.url']).to.equal('postgres://me:old@db/x')
   })
 
-  it('take a new user from a URL and from its own file', async () => {
+  it('apply a new user from a URL and from its own file', async () => {
     await write('url', 'postgres://me:old@db/x')
     await write('replica', 'postgres://reader:old@replica/x')
     const { config } = await load({ TROOP_POSTGRES_URL_FILE: 'url', TROOP_POSTGRES_READ_URL_FILE: 'replica' })
@@ -229,7 +229,7 @@ describe('secrets in the settings', () => {
     ).to.equal('troop')
   })
 
-  it('name the settings that a URL leaves without effect', async () => {
+  it('report the settings that a URL leaves without effect', async () => {
     const env = {
       TROOP_POSTGRES_URL: 'postgres://me:a@db',
       TROOP_POSTGRES_PASSWORD: 'b',
@@ -239,7 +239,7 @@ describe('secrets in the settings', () => {
     expect(notices.map(({ property }) => property)).to.deep.equal(['postgres.password'])
   })
 
-  it('are explained by an example that is not masked', async () => {
+  it('get error messages whose example URL is not masked', async () => {
     expect(await reasons({ TROOP_POSTGRES_READ_URL: 'db' })).to.include('postgres://user@host:5432/database')
     expect(await reasons({ TROOP_POSTGRES_URL: 'host=db target_session_attrs=standby' })).to.include(
       'needs write access',

@@ -41,7 +41,7 @@ describe('the settings of the sign-in to the Admin UI', () => {
           .join('\n'),
     )
 
-  it('let only the mapping count on request, and refuse a doubtful request', async () => {
+  it('accept only_mapped_roles, and reject a value for it that is not a boolean', async () => {
     const members = Object.entries(conf).map(([name, value]) => `  ${name}: ${value}\n`)
     const file = `admin_gui_auth_conf:\n${members.join('')}  only_mapped_roles: true`
     for (const { config } of [
@@ -52,7 +52,7 @@ describe('the settings of the sign-in to the Admin UI', () => {
     expect(await faultsOf(withConf({ only_mapped_roles: 'ture' }))).to.include('must be true or false')
   })
 
-  it('take a mapping with numbers as they were typed, fill in the defaults, and show no secret', async () => {
+  it('accept a mapping with numbers as they were typed, fill in the defaults, and show no secret', async () => {
     const file = `admin_gui_auth_conf:
       issuer: ${conf.issuer}
       client_id: 012345678901234567890
@@ -77,7 +77,7 @@ describe('the settings of the sign-in to the Admin UI', () => {
     expect(JSON.stringify([maskConfiguration(config), withoutSecrets(config)])).not.to.include('hush')
   })
 
-  it("take Kong's variables, with lists of one", async () => {
+  it("accept Kong's variables, with single-element lists", async () => {
     const { config } = await load({
       ...token,
       TROOP_KONG_ENV: 'true',
@@ -101,14 +101,14 @@ describe('the settings of the sign-in to the Admin UI', () => {
     })
   })
 
-  it('take JSON from a file as Windows saves it, and from a variable in quotes', async () => {
+  it('accept JSON from a file as Windows saves it, and from a variable in quotes', async () => {
     await writeFile(join(dir, 'conf'), `\ufeff${JSON.stringify(conf, null, 2).replaceAll('\n', '\r\n')}\r\n`)
     const quoted = `'${JSON.stringify(conf)}'`
     for (const env of [{ TROOP_ADMIN_GUI_AUTH_CONF_FILE: 'conf' }, { TROOP_ADMIN_GUI_AUTH_CONF: quoted }])
       expect(signInOf((await load({ ...switchedOn, ...env })).config)).to.include({ clientSecret: 'hush' })
   })
 
-  it('name all unknown and wrong members at once', async () => {
+  it('report all unknown and invalid members at once', async () => {
     const faults = await faultsOf(
       withConf({
         ssl_verify: false,
@@ -139,7 +139,7 @@ describe('the settings of the sign-in to the Admin UI', () => {
     expect(noBlank).to.include('unknown field client_secret…').and.not.include('hush')
   })
 
-  it('need each other and enforce_rbac', async () => {
+  it('require admin_gui_auth, admin_gui_auth_conf and enforce_rbac together', async () => {
     expect(await faultsOf({ ...token, TROOP_ADMIN_GUI_AUTH: 'openid-connect' })).to.equal(
       'admin_gui_auth: requires enforce_rbac, requires admin_gui_auth_conf',
     )
@@ -148,7 +148,7 @@ describe('the settings of the sign-in to the Admin UI', () => {
     expect(notices.map(({ property }) => property)).to.include('admin_gui_auth_conf')
   })
 
-  it('skip KONG_ADMIN_GUI_AUTH_CONF by itself, as earlier versions did', async () => {
+  it('ignore KONG_ADMIN_GUI_AUTH_CONF if it is set alone, as earlier versions did', async () => {
     const { notices } = await load({ TROOP_KONG_ENV: 'true', KONG_ADMIN_GUI_AUTH_CONF: '{"ldap_host": "a"}' })
     expect(notices.map(({ property }) => property)).to.include('KONG_ADMIN_GUI_AUTH_CONF')
   })

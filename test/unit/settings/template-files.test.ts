@@ -42,7 +42,7 @@ describe('the file of an error template', () => {
     'inside quotes': '[%s]',
     'larger than': ' '.repeat(300_000),
   }))
-    it(`is refused with "${reason}", which is only a warning for Kong's variable`, async () => {
+    it(`is rejected with "${reason}", which is only a warning for Kong's variable`, async () => {
       if (content) await writeFile(path, content)
       const error = await load({ TROOP_ERROR_TEMPLATE_JSON: path }).catch((error) => error)
       expect(error.faults[0].reason).to.include(reason)

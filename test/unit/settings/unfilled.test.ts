@@ -9,7 +9,7 @@ import { describeIssues } from '../../../src/settings/errors.ts'
 const token = '0123456789abcdef0123'
 const kong = { TROOP_KONG_ENV: 'true', KONG_PG_HOST: 'db' }
 
-describe('settings that were not filled', () => {
+describe('the check for unfilled placeholders in settings', () => {
   let dir: string
   before(async () => {
     dir = await mkdtemp(join(tmpdir(), 'troop-unfilled-'))
@@ -28,7 +28,7 @@ describe('settings that were not filled', () => {
     )
 
   for (const text of ['${TOKEN}', '${token:-none}', '$(TOKEN)', '{{token}}', '{{ a.b }}', '<no value>'])
-    it(`refuses ${text} from each source`, async () => {
+    it(`rejects ${text} from each source`, async () => {
       await write('secret', `${text}\n`)
       const cases: [string, object?][] = [
         [`admin_api_token: ${text}`],
@@ -46,7 +46,7 @@ describe('settings that were not filled', () => {
       for (const one of cases) expect(await refusal(...one)).to.include('unfilled placeholder')
     })
 
-  it('admits nobody by such a line of a token file, also while the node runs', async () => {
+  it('accepts no placeholder line of a token file as a token, even while the node runs', async () => {
     await write('tokens', `old:${token}x`)
     const { config } = await load('admin_api_tokens_file: tokens')
     await write('tokens', `a:{{a_token}}\nb: {vault://env/b}\n$CI_TOKEN\nok:${token}`)
@@ -68,12 +68,12 @@ admin_api_tokens: ['ci:{vault://env/token}']\npostgres: {password: '{vault://fs/
     expect(await refusal(text)).to.include('refers to MY_TOKEN, which is not set')
   })
 
-  it('refuses references in other settings, and for the keyring', async () => {
+  it('rejects references in other settings, and for the keyring', async () => {
     for (const name of ['postgres.user', 'keyring_keys'])
       expect(await refusal(`${name}: '{vault://env/x}'`, { X: 'x' })).to.include('not resolved here')
   })
 
-  it('keeps real secrets with dollars and braces, and warns in doubt', async () => {
+  it('keeps real secrets with dollars and braces, and warns if they are ambiguous', async () => {
     for (const secret of ['pa$$word', '$ecret', 'a${b}c', '{x}', 'a{{b}}c', '$2b$10$abc', '$SECRET']) {
       const env = { TROOP_ADMIN_API_TOKEN: secret, TROOP_POSTGRES_PASSWORD: secret }
       const { config, warnings } = await load('', env)
@@ -87,7 +87,7 @@ admin_api_tokens: ['ci:{vault://env/token}']\npostgres: {password: '{vault://fs/
     expect(config.admin_api_token).to.equal(token)
   })
 
-  it('takes no default for a template, a foreign tag, or an empty token or server', async () => {
+  it('does not fall back to the default for a template, an unknown YAML tag, or an empty token or server', async () => {
     expect(await refusal('postgres: {{ postgres }}')).to.include('must be a table')
     expect(await refusal('trusted_ips: !ENV IPS')).to.include('tag meant for another tool')
     for (const value of ['', '#hush', '&hush', '!hush'])
@@ -105,7 +105,7 @@ admin_api_tokens: ['ci:{vault://env/token}']\npostgres: {password: '{vault://fs/
       expect(await refusal(`admin_api_token: ${token}\n${database}`, unused)).to.include('accepted')
   })
 
-  it('only warns of empty values that open nothing and hide no data', async () => {
+  it('only warns of empty values that grant no access and hide no data', async () => {
     const readers = await load('', { TROOP_ADMIN_API_READ_TOKENS: '' })
     expect(JSON.stringify(readers.warnings)).to.include('admin_api_read_tokens')
     await mkdir(join(dir, 'used', 'data'), { recursive: true })
@@ -113,7 +113,7 @@ admin_api_tokens: ['ci:{vault://env/token}']\npostgres: {password: '{vault://fs/
     expect(JSON.stringify(server.warnings)).to.include('starts only if that has routes')
   })
 
-  it('refuses what envsubst leaves of a token whose variable is not set', async () => {
+  it('rejects what envsubst leaves of a token whose variable is not set', async () => {
     for (const rest of ['ci:', 'ann@example.com:', '""', 'ci:""', '"ci:"']) {
       expect(await refusal(`admin_api_tokens: [${token}, '${rest}']`)).to.include('has an empty token')
       expect(await refusal('', { TROOP_ADMIN_API_TOKEN: rest })).to.include('has an empty token')
@@ -123,22 +123,22 @@ admin_api_tokens: ['ci:{vault://env/token}']\npostgres: {password: '{vault://fs/
     expect(await refusal("admin_api_token: 'ci:x7&Kq!9zR2m:'")).to.include('accepted')
   })
 
-  it('takes a list of nothing but commas for an empty one', async () => {
+  it('treats a list of nothing but commas as empty', async () => {
     expect(await refusal('admin_api_tokens: ", "')).to.include('would not require a token')
     expect(await refusal('', { TROOP_ADMIN_API_TOKENS: ',' })).to.include('would not require a token')
   })
 
-  it('refuses a token with nested or joined placeholders, or with digits in their names', async () => {
+  it('rejects a token with nested or joined placeholders, or with digits in their names', async () => {
     for (const text of ['${TOKEN:-${OTHER}}', 'prod-${CI_TOKEN}', 'ci:$K8S_TOKEN', '$CI_TOKEN_2'])
       expect(await refusal(`admin_api_token: ${text}`)).to.include('unfilled placeholder')
   })
 
-  it('refuses a placeholder within a URL of the sign-in', async () => {
+  it('rejects a placeholder within a URL of the sign-in', async () => {
     const text = "admin_gui_auth_conf: {issuer: 'https://idp.test/realms/${REALM}'}"
     expect(await refusal(text)).to.include('unfilled placeholder')
   })
 
-  it('refuses a foreign tag on a list, and within a list or a mapping', async () => {
+  it('rejects an unknown YAML tag on a list, and within a list or a mapping', async () => {
     const texts = [
       'admin_api_tokens: [!ENV CI_TOKEN]',
       'admin_api_tokens: !ENV [CI_TOKEN, none]',
@@ -152,7 +152,7 @@ admin_api_tokens: ['ci:{vault://env/token}']\npostgres: {password: '{vault://fs/
     expect((await load(text, { X: token })).config['postgres.password']).to.equal(token)
   })
 
-  it('takes no embedded Postgres for an empty KONG_PG_HOST, unless the database is off', async () => {
+  it('does not start the embedded Postgres for an empty KONG_PG_HOST, unless the database is off', async () => {
     const env = { ...kong, KONG_PG_HOST: '' }
     expect(await refusal('', env)).to.match(/embedded Postgres.*KONG_PG_HOST/)
     expect(await refusal('', { ...env, KONG_DATABASE: 'off' })).to.include('accepted')
@@ -165,19 +165,19 @@ admin_api_tokens: ['ci:{vault://env/token}']\npostgres: {password: '{vault://fs/
     expect(await refusal('admin_api_listen: 127.0.0.1:8001', env)).to.include('would not require a token')
   })
 
-  it('calls no variable of nginx a placeholder', async () => {
+  it('does not mistake an nginx variable for a placeholder', async () => {
     const env = { ...kong, KONG_NGINX_PROXY_RETURN: '403 ${host}' }
     expect(await refusal('', env)).to.include('cannot run this nginx directive')
   })
 
-  it('quotes no secret that YAML takes for syntax', async () => {
+  it('quotes no secret that YAML mistakes for syntax', async () => {
     for (const secret of ['|hush', '>hush', '!a!hush', '!hush!', '| hush', ']hush'])
       expect(await refusal(`admin_api_token: ${secret}`))
         .to.include('line 1')
         .and.not.include('hush')
   })
 
-  it('names the remedy for common mistakes in the file', async () => {
+  it('suggests a remedy for common mistakes in the file', async () => {
     const meant = {
       pg_host: 'postgres.host',
       drain_delay: 'proxy.drain_delay',

@@ -94,7 +94,7 @@ describe('parsing a setting', () => {
     expect(parse(boolean, 'constructor')).to.have.property('remedy', 'use true or false')
   })
 
-  it('splits text into a list at commas', () => {
+  it('splits a string into a list at commas', () => {
     expect(parse({ type: 'list' }, ' a, b ,')).to.deep.equal({ value: ['a', 'b'] })
     expect(parse({ type: 'list' }, 'a')).to.deep.equal({ value: ['a'] })
   })

@@ -48,7 +48,7 @@ describe('the settings of zones', () => {
     ['{ams: [', 'must map'],
     ['{ams: *a}', 'must map'],
   ] as const)
-    it(`refuses ${text}`, async () => {
+    it(`rejects ${text}`, async () => {
       expect((await load({ TROOP_ZONES: text })).faults[0]?.reason).to.include(reason)
     })
 })

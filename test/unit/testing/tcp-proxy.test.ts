@@ -22,7 +22,7 @@ describe('TcpProxy', () => {
   afterEach(() => proxy.stop())
   after(() => echo.close())
 
-  it('counts the handshake and exchanges in a row, and exchanges at the same time once', async () => {
+  it('counts the handshake and each sequential exchange as a round trip, and concurrent exchanges only once', async () => {
     const [one, other] = [open(), open()]
     expect(await proxy.countRoundTrips(() => exchange(one))).to.equal(2)
     await exchange(other)
@@ -30,7 +30,7 @@ describe('TcpProxy', () => {
     expect(await proxy.countRoundTrips(() => Promise.all([exchange(one), exchange(other)]))).to.equal(1)
   })
 
-  it('delivers after `resume` the data that was under way when it was isolated', async () => {
+  it('delivers after `resume` the data that was in flight when it was isolated', async () => {
     const socket = open()
     const received = Promise.withResolvers<unknown>()
     proxy.onRequest = received.resolve

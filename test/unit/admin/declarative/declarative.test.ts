@@ -57,8 +57,8 @@ function fieldsOf(entries: readonly Entry[], kind: string): JsonObject {
 
 const v3 = '_format_version: "3.0"\n'
 
-describe('a file that describes a gateway', () => {
-  it('can have entities in their parents or beside them', async () => {
+describe('a declarative configuration file', () => {
+  it('can have entities nested in their parents or at the top level', async () => {
     const nested = `${v3}services:
 - name: shop
   url: https://shop.example.com/v1
@@ -79,13 +79,13 @@ consumers: [{username: ann}]`
       .and.have.length(5)
   })
 
-  it('gets all fields of its entities, and leaves ids, times and keys to the gateway', async () => {
+  it('gets defaults for all fields of its entities, except ids, timestamps and keys, which the gateway generates', async () => {
     const entries = await readValid(`${v3}consumers: [{username: ann, keyauth_credentials: [{ttl: 60}]}]`)
     expect(fieldsOf(entries, 'consumers')).to.deep.equal({ username: 'ann', custom_id: null, tags: null })
     expect(fieldsOf(entries, 'keyauth_credentials')).to.deep.equal({ tags: null, ttl: 60 })
   })
 
-  it('had regular expressions without a mark before 3.0', async () => {
+  it('may have regex paths without the ~ prefix if its format is older than 3.0', async () => {
     const paths = '["/a%C3%A9//b", "/v[0-9]+$", "/plain"]'
     const route = `services: [{name: s, host: h, routes: [{paths: ${paths}}]}]`
     const old = await readValid(`_format_version: 1.1\n${route}`)
@@ -93,7 +93,7 @@ consumers: [{username: ann}]`
     expect(await errorsOf(`${v3}${route}`)).to.have.length(1)
   })
 
-  it('has texts as they are written, and other values by their type', async () => {
+  it('keeps string fields as they are written, and converts other values to the type of their field', async () => {
     const entries = await readValid(`${v3}consumers: [{username: 0123, custom_id: 1.10, tags: [on, 2.0, 1e3]}]
 services: [{name: no, host: h, port: 8.0e+1, enabled: off}]`)
     expect(fieldsOf(entries, 'consumers')).to.include({ username: '0123', custom_id: '1.10' })
@@ -104,7 +104,7 @@ services: [{name: no, host: h, port: 8.0e+1, enabled: off}]`)
     ])
   })
 
-  it('has the numbers of YAML 1.1 in fields for numbers, and follows the tags of types', async () => {
+  it('uses YAML 1.1 number syntax in numeric fields, and obeys type tags', async () => {
     const entries = await readValid(`${v3}services:
 - {name: 0x10, host: h, port: 0x10, read_timeout: 60_000, retries: !!int "7", enabled: !!bool false}
 upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
@@ -129,12 +129,12 @@ upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
     })
   }
 
-  it('can have a comment right behind a quote', async () => {
+  it('can have a comment directly after a closing quote', async () => {
     const entries = await readValid(`${v3}consumers:\n- username: "ann"# note\n  custom_id: a`)
     expect(fieldsOf(entries, 'consumers')).to.include({ username: 'ann', custom_id: 'a' })
   })
 
-  it('can repeat a key with the same value, and with no other', async () => {
+  it('can repeat a key with the same value, but not with another value', async () => {
     expect(await warningsOf(`${v3}${v3}consumers:\n- username: a\n  tags: [x]\n  tags: ["x"]`)).to.deep.equal(
       [
         'kong.yml:2: _format_version is already defined in line 1, with the same value',
@@ -151,7 +151,7 @@ upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
       ])
   })
 
-  describe('with texts that stand for other values', () => {
+  describe('with placeholders and YAML tags', () => {
     const credential = (list: string, fields: string) =>
       `${v3}consumers:\n- username: ann\n  ${list}:\n  - ${fields}`
     const plugin = (name: string, config: string) => `${v3}plugins: [{name: ${name}, config: {${config}}}]`
@@ -164,7 +164,7 @@ upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
       plugin('session', `secret: ${text}`),
     ]
 
-    it('is refused if a placeholder would be a secret', async () => {
+    it('is rejected if an unfilled placeholder would become a secret', async () => {
       const braced = ['{KEY}', '{key:-none}', '(KEY)'].map((name) => `$${name}`)
       for (const text of [
         '$KEY',
@@ -181,7 +181,7 @@ upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
           )
     })
 
-    it('can have secrets with a dollar sign, and any secret that is marked or filled', async () => {
+    it('can have secrets with a dollar sign, and any secret that is tagged as a string or filled from a variable', async () => {
       for (const text of ['pa$$word', '$ecret', '$Tr0ng', `"a$\{b}c"`, '$2b$10$N9qo8uLO', '!!str $ECRET'])
         for (const file of secrets(text)) await readValid(file)
       for (const file of [...secrets('$KEY'), ...secrets('!ENV $KEY')])
@@ -193,12 +193,12 @@ upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
         expect((await warningsOf(file)).join(), file).to.include('looks like a placeholder')
     })
 
-    it('can have a placeholder in a secret that lets nobody in', async () => {
+    it('can have a placeholder in a secret that is not used to authenticate clients', async () => {
       await readValid(credential('jwt_secrets', '{algorithm: ES256, secret: $UNUSED}'))
       await readValid(plugin('rate-limiting', 'minute: 1, redis: {password: $REDIS}'))
     })
 
-    it('is refused if the text after an unknown tag would be a secret', async () => {
+    it('is rejected if the text after an unknown tag would become a secret', async () => {
       for (const file of [
         ...secrets('!ENV KEY'),
         plugin('rate-limiting', 'minute: 1, redis: {password: !ENV KEY}'),
@@ -208,7 +208,7 @@ upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
         )
     })
 
-    it('is refused if the text after an unknown tag could open a guard', async () => {
+    it('is rejected if the text after an unknown tag could weaken a security plugin', async () => {
       const guarded = 'services: [{host: h, plugins: [{name: key-auth}], routes: [{hosts: [!ENV host]}]}]'
       for (const file of [
         plugin('acl', 'deny: [!ENV GROUP]'),
@@ -218,7 +218,7 @@ upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
         expect((await errorsOf(file)).join(), file).to.include('could let requests bypass a plugin')
     })
 
-    it('gets a warning for an unknown tag elsewhere, and for a merge of something else than maps', async () => {
+    it('gets a warning for an unknown tag elsewhere, and for a merge of anything but maps', async () => {
       expect(await warningsOf(`${v3}routes:\n- hosts: [!ENV host]\n  <<: 5\n  name: !!str 5`)).to.deep.equal([
         'kong.yml:3: the tag !ENV is unknown and has no effect',
         'kong.yml:4: << merges only maps, as in "<<: *name", and ignores other values',
@@ -226,7 +226,7 @@ upstreams: [{name: u, healthchecks: {active: {timeout: .5}}}]`)
     })
   })
 
-  it('is the same in all encodings, with all line ends', async () => {
+  it('is read the same way in all encodings, with all line ends', async () => {
     const text = `${v3}services:\n- name: café\n  host: h\n`
     const expected = await readValid(text)
     const utf16 = Buffer.from(`\ufeff${text}`, 'utf16le')
@@ -260,7 +260,7 @@ consumers:
       expect(fieldsOf(entries, 'consumers').username).to.equal(environment.DECK_TEXT)
     })
 
-    it('fills $X only if it is asked to, also in braces', async () => {
+    it('fills $X only if that is requested, also in braces', async () => {
       const text = `${v3}services: [{host: h, port: \${PORT}}, {host: h, port: $PORT}]`
       expect(fieldsOf(await readValid(text, environment, true), 'services').port).to.equal(81)
       expect((await errorsOf(`${v3}services:\n- host: h\n  port: $PORT`, environment))[0]).to.equal(
@@ -268,7 +268,7 @@ consumers:
       )
     })
 
-    it('names variables that are missing, and does not show the values of others', async () => {
+    it('reports variables that are missing, and does not show the values of others', async () => {
       expect(await errorsOf(`${v3}consumers:\n- username: \${{ env "DECK_UNSET" }}`)).to.deep.equal([
         'kong.yml:3: the environment variable DECK_UNSET is not set',
       ])
@@ -277,8 +277,8 @@ consumers:
     })
   })
 
-  describe('with anchors', () => {
-    it('merges them: own values win, then the first map', async () => {
+  describe('with YAML anchors', () => {
+    it('merges maps so that explicit values win, and then the first map', async () => {
       const entries = await readValid(`${v3}_ignore:
 - &a {retries: 1, port: 81}
 - &b {retries: 2, read_timeout: 9}
@@ -286,13 +286,13 @@ services: [{port: 80, <<: [*a, *b], host: h}]`)
       expect(fieldsOf(entries, 'services')).to.include({ port: 80, retries: 1, read_timeout: 9 })
     })
 
-    it('tells a fault once, where it is written', async () => {
+    it('reports an error in an anchored value once, at its definition', async () => {
       const uses = Array.from({ length: 150 }, (_, i) => `- {<<: *a, username: u${i}}`).join('\n')
       const { errors } = await read(`${v3}_ignore:\n- &a\n  tags: [1, 'a,b']\nconsumers:\n${uses}`)
       expect(new Set(errors.map(({ place }) => place.line))).to.deep.equal(new Set([4]))
     })
 
-    it('gets a warning if they stand for much text, and is refused if no plan could hold it', async () => {
+    it('gets a warning if its aliases expand to much text, and is rejected if that exceeds the size limit of a plan', async () => {
       const fileOf = (lists: number) => `${v3}_ignore:
 - &text ${'x'.repeat(15_000)}
 - &list [${Array(1000).fill('*text')}]
@@ -310,14 +310,14 @@ services: [{port: 80, <<: [*a, *b], host: h}]`)
       expect((await errorsOf(text)).join()).to.match(/expected a string, got \["word",.{400,500}…$/)
     })
 
-    it('is refused if they stand for too many values', async () => {
+    it('is rejected if its aliases expand to too many values', async () => {
       const lists = Array.from({ length: 9 }, (_, i) => `- &a${i + 1} [${Array(10).fill(`*a${i}`)}]`)
       const errors = await errorsOf(`${v3}_ignore:\n- &a0 [x]\n${lists.join('\n')}`)
       expect(errors).to.deep.equal(['kong.yml:10: more than 4000000 values, including aliases'])
     })
   })
 
-  it('takes shared fields and tags from decK', async () => {
+  it("supports decK's shared fields and tags", async () => {
     const entries = await readValid(`${v3}_info:
   select_tags: [team-a]
   defaults: {service: {retries: 9, port: 81}}
@@ -334,7 +334,7 @@ plugins: [{name: rate-limiting, _config: usual, config: {minute: 7}}]`)
     ])
   })
 
-  it('can be several files', async () => {
+  it('can be split into several files', async () => {
     const files = {
       'a.yml': `${v3}services: [{name: s, host: h}]`,
       'b.json': '{"routes": [{"paths": ["/"], "service": "s"}]}',
@@ -344,8 +344,8 @@ plugins: [{name: rate-limiting, _config: usual, config: {minute: 7}}]`)
   })
 })
 
-describe('errors of such a file', () => {
-  it('name the line of each misspelt key, and what was probably meant', async () => {
+describe('the errors and warnings for a declarative configuration file', () => {
+  it('give the line of each misspelt key, and a suggestion', async () => {
     const text = `_format_version: "3.0"
 services:
 - name: shop
@@ -384,7 +384,7 @@ upstreams:
     }
   })
 
-  it('say how to write a number in quotes, and a list typed as one value', async () => {
+  it('explain how to fix a number in quotes, and a list typed as one value', async () => {
     const environment = { DECK_PORT: '8080' }
     const text = `${v3}services:
 - host: h
@@ -411,7 +411,7 @@ upstreams:
     expect(errors.map((error) => error.toJSON().line)).to.deep.equal([4, 6, 7])
   })
 
-  it('name what occurs twice with both lines, and no secrets', async () => {
+  it('give both lines of a duplicate, and show no secrets', async () => {
     expect(
       await errorsOf(`${v3}consumers:
 - username: ann
@@ -430,18 +430,18 @@ plugins:
     ])
   })
 
-  it('do not take a list for a repetition of the text that spells it', async () => {
+  it('do not report a list as a duplicate of a string that looks like that list', async () => {
     const errors = await errorsOf(`${v3}consumers:\n- username: [a]\n- username: '[["a"]]'\n`)
     expect(errors).to.have.length(1)
     expect(errors[0]).to.contain('expected a string')
   })
 
-  it('call a number among the converted paths of an old format a number', async () => {
+  it('show a numeric path as a number, even in an old format whose paths are converted', async () => {
     const errors = await errorsOf('_format_version: "2.1"\nroutes:\n- paths: [123]\n')
     expect(errors.join()).to.contain('expected a string, got 123')
   })
 
-  it('name all that the gateway does not have at once', async () => {
+  it('list all unsupported features at once', async () => {
     expect(
       await errorsOf(`${v3}plugins: [{name: opa}, {name: cors}, {name: saml}]
 services: [{host: h, plugins: [{name: opa}]}]
@@ -454,7 +454,7 @@ filter_chains: [{name: f}]`),
     ])
   })
 
-  it('name misspelt plugins one by one, apart from those of other gateways', async () => {
+  it('list misspelt plugins one by one, separately from the plugins of other gateways', async () => {
     const names = ['rate-limitng', 'Key_Auth', 'promethues', 'key-auth-enc', 'saml', 'jq', 'opa']
     const text = names.map((name) => `- name: ${name}\n`).join('')
     expect(await errorsOf(`${v3}plugins:\n${text}`)).to.deep.equal([
@@ -465,7 +465,7 @@ filter_chains: [{name: f}]`),
     ])
   })
 
-  it('name the line of an expression, and the place of its fault', async () => {
+  it('give the line of an invalid expression, and the position of the error in it', async () => {
     expect(await errorsOf(`${v3}routes:\n- name: r\n  expression: http.path == /a`)).to.deep.equal([
       'kong.yml:4: route r, expression: Router Expression failed validation: expected a string in double quotes at character 14, got /a',
     ])
@@ -479,7 +479,7 @@ filter_chains: [{name: f}]`),
     ])
   })
 
-  it('are warnings for references that the gateway may answer', async () => {
+  it('only warn of references to entities that are not in the files, since the gateway may have them', async () => {
     const text = `${v3}services: [{name: shop, host: h}]\nroutes:\n- {name: r, paths: [/], service: shpo}`
     const { entries, errors, warnings } = await read(text)
     expect(errors).to.deep.equal([])
@@ -491,7 +491,7 @@ filter_chains: [{name: f}]`),
     expect(entries[1]?.references.get('service')).to.deep.equal(outside)
   })
 
-  it('are warnings for hosts that are nearly the name of an unused upstream', async () => {
+  it('warn of hosts that are nearly the name of an unused upstream', async () => {
     const pools = 'upstreams: [{name: shop.pool}, {name: user.pool}]\n'
     const services = 'services:\n- {name: a, host: user.pool}\n- {name: b, host: usr.pool}\n'
     const misspelt = `${v3}${pools}${services}- name: c\n  url: http://shp.pool/x\n`
@@ -502,7 +502,7 @@ filter_chains: [{name: f}]`),
     ])
   })
 
-  it('are warnings for patterns that are no regular expressions', async () => {
+  it('warn of patterns that are not regular expressions', async () => {
     const paths = '[/a/*, "/b/(.*)", "/c/\\\\d+/d", "/e(1)", ~/f/.*, /g+h]'
     const { errors, warnings } = await read(`${v3}routes:\n- {name: r, paths: ${paths}}\n`)
     expect(errors).to.deep.equal([])
@@ -515,7 +515,7 @@ filter_chains: [{name: f}]`),
     expect((await read(older)).warnings).to.deep.equal([])
   })
 
-  it('are warnings for plugins that close a stream route', async () => {
+  it('warn of plugins that would block a stream route', async () => {
     const { warnings } = await read(`_format_version: "3.0"
 plugins: [{name: key-auth}]
 services:
@@ -531,7 +531,7 @@ services:
     )
   })
 
-  it('are warnings for routes with the same conditions', async () => {
+  it('warn of routes with the same conditions', async () => {
     const text = `${v3}routes:
 - {name: a, paths: [/data, /rows], headers: {X-Team: [x, y]}}
 - {name: b, paths: [/rows, /data], headers: {x-team: [y, x]}, methods: [], protocols: [https]}
@@ -543,7 +543,7 @@ services: [{host: h, enabled: false, routes: [{paths: [/data, /rows]}]}]`
     ])
   })
 
-  it('are warnings for variables that would be stored as they are', async () => {
+  it('warn of variables that would be stored unexpanded', async () => {
     const text = `${v3}consumers:\n- username: ann\n  custom_id: $ANN_KEY`
     expect((await read(text)).warnings.map(String)).to.deep.equal([
       'kong.yml:4: $ANN_KEY was not substituted',
@@ -551,7 +551,7 @@ services: [{host: h, enabled: false, routes: [{paths: [/data, /rows]}]}]`
     expect((await read(text, { ANN_KEY: '$OTHER' }, true)).warnings).to.deep.equal([])
   })
 
-  it('say what another file is', async () => {
+  it('identify other kinds of files, such as node settings or Kubernetes manifests', async () => {
     const cases: [text: string, message: string | RegExp][] = [
       ['# nothing', 'kong.yml is empty'],
       ['- a', 'kong.yml must have top-level keys, such as "services:"'],
@@ -572,7 +572,7 @@ services: [{host: h, enabled: false, routes: [{paths: [/data, /rows]}]}]`
     }
   })
 
-  it('say why a text is not YAML @slow', async () => {
+  it('explain why the input is not valid YAML @slow', async () => {
     const cases = {
       [`${v3}services:\n\t- host: h`]: /:3: .*Tabs are not allowed.* \/ indent with spaces/,
       [`\`\`\`yaml\n${v3}\`\`\``]: /remove the lines that start with ```/,
@@ -590,7 +590,7 @@ services: [{host: h, enabled: false, routes: [{paths: [/data, /rows]}]}]`
       expect((await errorsOf(text)).join('\n')).to.match(expected)
   })
 
-  it('name the most entities that there can be @slow', async () => {
+  it('report the maximum number of entities if it is exceeded @slow', async () => {
     const hint = 'use "troop config import" to load a larger file into a new database'
     const consumers = Array.from({ length: 20_001 }, (_, i) => `- username: u${i}`)
     expect(await errorsOf(`${v3}consumers:\n${consumers.join('\n')}`)).to.deep.equal([

@@ -23,7 +23,7 @@ const record = <T>(member: fc.Arbitrary<T>) =>
 const list = <T>(member: fc.Arbitrary<T>) => fc.array(member, { maxLength: 2 })
 
 describe('the YAML of an export', () => {
-  it('has the bytes that the library writes', () => {
+  it('is byte for byte what the YAML library writes', () => {
     const value = fc.oneof(
       scalar,
       list(scalar),

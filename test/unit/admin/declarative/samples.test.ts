@@ -1,4 +1,4 @@
-// Files as people have them, and the entities that Kong made of them.
+// Real-world configuration files, and the entities that Kong created from them.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -13,13 +13,13 @@ import { requireShared } from '../../../support/contract-folder.ts'
 import { readSchemaDocument } from '../../../support/model/schema-document.ts'
 import { withShippedEntities } from '../../../support/model/shipped-entities.ts'
 
-/** What Kong takes and Troop does not. */
+/** The files that Kong accepts and Troop rejects. */
 const refused: Readonly<Record<string, RegExp>> = {
   '21-plugins-key-written-twice.yml':
     /^21-plugins-key-written-twice.yml:28: plugins is already defined in line 19$/,
 }
 
-/** What each of the others is refused for, or warned of. */
+/** The expected error or warning for each of the other files. */
 const causes: Readonly<Record<string, RegExp>> = {
   '11-deck-dump-oidc-nulls.yml': /:17: plugin oidc: this gateway does not have it$/,
   '30-certificate-chain-with-snis.yaml':
@@ -29,7 +29,7 @@ const causes: Readonly<Record<string, RegExp>> = {
   '30-deck-tags-healthchecks-env.yaml':
     /:119: plugin store-proxy: .*:123: the environment variable DECK_STORE_TOKEN /s,
   '30-empty-config-map-quoted-regex.yaml': /:13: plugin homemade: /,
-  // Kong refuses it for a field of decK's.
+  // Kong rejects it because of a decK field.
   '30-japanese-comments-dollar-brace-key.yaml': /^[^\n]+:53: .*, key: this placeholder was not substituted /,
   '30-vault-entity-tags-with-blanks.yaml':
     /:11: plugins ai-proxy-advanced and ai-mcp-proxy: .*:89: vault konnect: /s,
@@ -56,7 +56,7 @@ describe('sample files', () => {
     return { samples, model, read }
   }
 
-  it("yield Kong's entities", async function () {
+  it('produce the same entities as in Kong', async function () {
     const { samples, model, read } = filesOf(this)
     const placeholders = readJson(join(samples, 'expected/placeholders.json'))
     const wrong: string[] = []
@@ -73,7 +73,7 @@ describe('sample files', () => {
         continue
       }
       for (const [kind, rows] of Object.entries(readJson(join(samples, 'expected', result)))) {
-        // The id of a cluster of Kong's.
+        // The id of a Kong cluster.
         if (kind === 'parameters') continue
         const own = entries.filter(({ entity }) => entity.name === kind)
         const found = own.map((entry) => comparable(shown(model, entry)))
@@ -85,7 +85,7 @@ describe('sample files', () => {
     expect(wrong.join('\n')).to.equal('')
   })
 
-  it('are refused, or warned of, for a reason with a place @slow', async function () {
+  it('get errors or warnings with a reason and a location @slow', async function () {
     const { read } = filesOf(this)
     for (const [name, cause] of Object.entries(causes)) {
       const { errors, warnings } = await read(name)
@@ -117,7 +117,7 @@ function readJson(path: string): JsonObject {
   return JSON.parse(readFileSync(path, 'utf8'))
 }
 
-/** With the plugins and entities that Troop lacks. */
+/** Returns Kong's model, including the plugins and entities that Troop lacks. */
 function modelOfKong(schemas: string): GatewayModel {
   const plugins = readdirSync(join(schemas, 'plugins')).map((file) => ({
     name: file.replace('.json', ''),
@@ -152,7 +152,10 @@ function idOf(other: Entry | ExternalReference | undefined): Json {
   }
 }
 
-/** Without what is made anew at each load, and passwords, which are hashed. */
+/**
+ * Serializes a row without the values that are generated at each load, and without passwords, which are
+ * hashed.
+ */
 function comparable(row: JsonObject): string {
   const isKept = ([name, value]: [string, Json]) =>
     !['created_at', 'updated_at', 'password', 'ttl'].includes(name) &&

@@ -19,7 +19,7 @@ const shop = { id: 'shop', name: 'shop', action: null }
 const waiting = (count: number) => ({ open: count, waiting: count, overdue: count })
 const quick = { requests: 1000 }
 
-describe('the judgement of open requests', () => {
+describe('the regression check of open requests', () => {
   const cases: [claim: string, usual: Figures, changed: Figures, kinds: string[]][] = [
     ['finds requests that hang', quick, waiting(20), ['hangs']],
     ['finds streams that get no head', { open: 100 }, waiting(20), ['hangs']],
@@ -50,7 +50,7 @@ describe('the judgement of open requests', () => {
   })
 })
 
-describe('the judgement of a canary with more refusals than its original', () => {
+describe('the regression check of a canary with more rejections than its original', () => {
   const after = responses({ requests: 5500, client_errors: 55 }, { requests: 500, client_errors: 245 })
   const cases: [claim: string, before: Responses, verdict: string][] = [
     ['keeps it if the route had as many before', responses({ requests: 6000, client_errors: 290 }), 'steady'],
@@ -66,8 +66,8 @@ describe('the judgement of a canary with more refusals than its original', () =>
     })
 })
 
-describe('the judgement of a deleted route', () => {
-  it('holds if the first reading has caught a request between two of its counters', () => {
+describe('the regression check of a deleted route', () => {
+  it('still detects unrouted requests if the first reading saw a request in only one of two counters', () => {
     const counts = (requests: number, client_errors = 0) => ({ requests, errors: 0, client_errors })
     const { rises } = checkForRegression({
       routes: [{ ...shop, action: 'delete' }],

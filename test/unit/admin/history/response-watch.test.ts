@@ -1,4 +1,5 @@
-// The watch after a change, on seeded traffic of three nodes and a clock that only the watch moves.
+// Tests the watch for rising errors after a configuration change, on seeded traffic of three nodes and a
+// simulated clock.
 import { expect } from 'chai'
 import { type WatchResult, watchResponses } from '../../../../src/admin/history/response-watch.ts'
 import type { ResponseList } from '../../../../src/reports/cluster-activity.ts'
@@ -22,7 +23,7 @@ interface Scene {
   readonly touched: Readonly<Record<string, TouchedRoute['action']>>
   readonly canary?: 'only' | 'also'
   readonly before: Flows
-  /** @param second  since the change */
+  /** @param second  the time since the change */
   readonly after: (second: number) => Flows
   /** Runs before each reading, and may change the nodes or throw. */
   readonly onRead?: (second: number, nodes: Map<string, NodeCounts>, interrupt: () => void) => void
@@ -103,7 +104,7 @@ function shop(before: Flow, after: Flow, others: Flows = {}): Scene {
   return { touched: { shop: 'update' }, before: { shop: before }, after: () => ({ shop: after, ...others }) }
 }
 
-async function verdictsOf(scene: Scene, length = 10): Promise<string[]> {
+async function resultsOf(scene: Scene, length = 10): Promise<string[]> {
   const runs = await Promise.all(Array.from({ length }, (_, seed) => watch(scene, seed)))
   return [...new Set(runs.map(({ verdict }) => verdict))]
 }
@@ -114,10 +115,10 @@ const fine = { perSecond: 3 }
 const flaky = { perSecond: 3, errors: 0.05 }
 const broken = { perSecond: 3, errors: 1 }
 
-describe('the watch after a change', () => {
-  it('accepts a harmless change in 50 of 50 runs, also on a route that always has 5 % errors @slow', async () => {
-    expect(await verdictsOf(shop(fine, fine), 50)).to.deep.equal(['steady'])
-    expect(await verdictsOf(shop(flaky, flaky), 50)).to.deep.equal(['steady'])
+describe('the error watch after a change', () => {
+  it('accepts a harmless change in 50 of 50 runs, even on a route that always has 5% errors @slow', async () => {
+    expect(await resultsOf(shop(fine, fine), 50)).to.deep.equal(['steady'])
+    expect(await resultsOf(shop(flaky, flaky), 50)).to.deep.equal(['steady'])
   })
 
   const harmless: Readonly<Record<string, Scene>> = {
@@ -156,7 +157,7 @@ describe('the watch after a change', () => {
   }
   for (const [name, scene] of Object.entries(harmless)) {
     it(`accepts a change ${name}`, async () => {
-      expect(await verdictsOf(scene)).to.deep.equal(['steady'])
+      expect(await resultsOf(scene)).to.deep.equal(['steady'])
     })
   }
 
@@ -183,12 +184,12 @@ describe('the watch after a change', () => {
     },
   }
   for (const [name, scene] of Object.entries(harmful)) {
-    it(`finds a change that ${name}`, async () => {
-      expect(await verdictsOf(scene)).to.deep.equal(['worse'])
+    it(`detects a change that ${name}`, async () => {
+      expect(await resultsOf(scene)).to.deep.equal(['worse'])
     })
   }
 
-  it('ends within seconds if most requests fail, and otherwise takes the whole time', async () => {
+  it('ends within seconds if most requests fail, and otherwise takes the full duration', async () => {
     const severe = await watch(shop(fine, broken))
     expect([risesOf(severe), severe.watchedMs <= 3000]).to.deep.equal([[['errors', 'shop']], true])
     expect(await watch(shop(fine, { ...fine, errors: 0.2 }))).to.include({
@@ -197,11 +198,11 @@ describe('the watch after a change', () => {
     })
   })
 
-  it('names the requests without a route after a delete', async () => {
+  it('reports the requests that match no route after a delete', async () => {
     expect(risesOf(await watch(deleted))).to.deep.equal([['unrouted', undefined]])
   })
 
-  it('judges quiet routes together', async () => {
+  it('evaluates low-traffic routes together', async () => {
     const ids = Array.from({ length: 20 }, (_, i) => `route-${i}`)
     const each = <T>(value: T) => Object.fromEntries(ids.map((id) => [id, value]))
     const quiet = { perSecond: 0.01 }
@@ -213,7 +214,7 @@ describe('the watch after a change', () => {
     expect(risesOf(watched)).to.deep.equal([['errors', undefined]])
   })
 
-  it('does not judge a route with too few requests before or after', async () => {
+  it('does not evaluate a route with too few requests before or after', async () => {
     const rare = { perSecond: 0.003 }
     for (const scene of [shop(rare, broken), shop(fine, { ...rare, errors: 1 })]) {
       const { verdict, unjudged } = await watch(scene)
@@ -221,7 +222,7 @@ describe('the watch after a change', () => {
     }
   })
 
-  it('does not count the past of a node that answers late as responses after the change', async () => {
+  it('does not count the earlier responses of a node that replies late as responses after the change', async () => {
     let late: NodeCounts | undefined
     const { after } = await watch({
       ...shop(broken, fine),
@@ -234,7 +235,7 @@ describe('the watch after a change', () => {
     expect(after.errors).to.equal(0)
   })
 
-  it('keeps the counts of a node that restarts, and names one that is gone', async () => {
+  it('keeps the counts of a node that restarts, and reports a node that has disappeared', async () => {
     const { verdict, unanswered } = await watch({
       ...shop(fine, fine),
       after: (second) => ({ shop: second < 30 ? { ...fine, errors: 0.3 } : fine }),
@@ -246,7 +247,7 @@ describe('the watch after a change', () => {
     expect([verdict, unanswered]).to.deep.equal(['worse', ['c']])
   })
 
-  it('makes up for readings that fail, and reports the failure of the last one', async () => {
+  it('tolerates readings that fail, and reports the failure of the last one', async () => {
     const away = new Error('away')
     const failing = (isUnreachable: (second: number) => boolean): Scene => ({
       ...shop(fine, broken),
@@ -298,10 +299,10 @@ describe('the watch of a canary @slow', () => {
   ]
   for (const [claim, scene, verdict] of cases)
     it(`${claim}, in 50 of 50 runs`, async () => {
-      expect(await verdictsOf(scene, 50)).deep.equal([verdict])
+      expect(await resultsOf(scene, 50)).deep.equal([verdict])
     })
 
-  it('asks for open requests by their age, since the clocks of nodes can differ', async () => {
+  it('queries open requests by their age, since the clocks of nodes can differ', async () => {
     const before = { since: 7, data: [], unanswered: [] }
     const clock = new ManualClock()
     clock.sleep = async (ms) => void (await clock.advance(ms))

@@ -12,7 +12,7 @@ import { MemoryStore } from '../../../../src/testing/memory-store.ts'
 const uuid = (digit: string) => `${digit.repeat(8)}-0000-4000-8000-000000000000`
 const [id, consumer, key] = [uuid('a'), uuid('b'), uuid('c')]
 
-describe('the rows that a reader gets', () => {
+describe('the rows that a read-only token gets', () => {
   const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
   const entityOf = (name: string) => model.entities.get(name) as Entity
   const store = new MemoryStore()
@@ -41,7 +41,7 @@ describe('the rows that a reader gets', () => {
     expect(await find('keyauth_credentials', key)).to.equal(null)
   })
 
-  it('are found by their secret and show it if the caller can write them', async () => {
+  it('are found by their secret and unmasked, if the caller can write them', async () => {
     expect(await find('keyauth_credentials', key, false)).to.include({ id, key })
   })
 

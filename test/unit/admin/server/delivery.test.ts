@@ -9,7 +9,7 @@ function laggingHeaderOf(count: number): { names: string[]; header: string } {
 }
 
 describe('X-Troop-Lagging', () => {
-  it('names each of thirty nodes', () => {
+  it('lists all of thirty lagging nodes', () => {
     const { names, header } = laggingHeaderOf(30)
     expect(header.split(', ')).to.deep.equal(names)
   })

@@ -1,4 +1,4 @@
-// What is asked of the log, as parameters say it.
+// Parsing the query parameters of a request for the event log.
 import { expect } from 'chai'
 import { nextEventsUrl, parseEventQuery } from '../../../../src/admin/server/event-query.ts'
 import type { JsonObject } from '../../../../src/base/json.ts'
@@ -26,7 +26,7 @@ describe('parseEventQuery', () => {
     expect(parse({ size: '0' }).size).to.equal(0)
   })
 
-  it('refuses malformed and out-of-range numbers with name and value', () => {
+  it('rejects malformed and out-of-range numbers with parameter name and value', () => {
     for (const since of ['', 'abc', '-1', '1.5', true, 2 ** 53, null, ['1']]) {
       const text = `since is not a whole number from 0: ${JSON.stringify(since)}`
       expect(fault({ since })).to.deep.equal({ since: text })
@@ -37,7 +37,7 @@ describe('parseEventQuery', () => {
     }
   })
 
-  it('refuses unknown words with name and value', () => {
+  it('rejects unknown keywords with parameter name and value', () => {
     expect(fault({ entity: 'api' })).to.deep.equal({
       entity: '"api" is not allowed. Allowed values are: "apis", "nodes"',
     })

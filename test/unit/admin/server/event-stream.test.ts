@@ -1,5 +1,5 @@
-// A stream of events against a log that moves on, loses its past or becomes another one, at the worst of
-// moments.
+// Tests an event stream while the log grows, is pruned, or is replaced by another history (as after a
+// restore), at the worst moments.
 import type { ServerResponse } from 'node:http'
 import { Writable } from 'node:stream'
 import { expect } from 'chai'
@@ -12,10 +12,10 @@ import type { LoggedChange, LogPage, LogRequest } from '../../../../src/event-lo
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { nextEvent, until } from '../../../support/wait.ts'
 
-/** More than any of these tests has reason for. */
+/** Higher than any of these tests needs. */
 const readsMax = 1000
 
-/** A log of events that differ by history, applied by this node up to where the test says. */
+/** A scripted log whose events differ for each history. The test decides how far this node has applied it. */
 class ScriptedLog implements LogView {
   history = 'a'
   head = 0
@@ -23,7 +23,7 @@ class ScriptedLog implements LogView {
   appliedTo = 0
   reads = 0
   readonly watchers = new Set<LogWatcher>()
-  /** Runs while a page is on its way, after what is in it was decided. */
+  /** Runs while a page is in flight, after its content was determined. */
   meanwhile: () => void | Promise<void> = () => {}
 
   async read({ after, size }: LogRequest): Promise<LogPage> {
@@ -86,13 +86,13 @@ class ScriptedLog implements LogView {
     for (const watcher of this.watchers) watcher.apply(events)
   }
 
-  /** Becomes another log. */
+  /** Replaces the log by another history. */
   replace(history: string, head: number): void {
     this.history = history
     this.head = head
   }
 
-  /** This node loads anew. */
+  /** Simulates a full reload of this node. */
   jump(): void {
     this.appliedTo = this.head
     for (const watcher of this.watchers) watcher.onGap()
@@ -143,7 +143,7 @@ describe('EventStream', () => {
   }
   const range = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => from + i)
   const told = (count: number) => until(() => sink.told().length >= count)
-  /** What is to happen by itself has happened. */
+  /** Waits until all pending asynchronous work has run. */
   const settled = () => new Promise((resolve) => setImmediate(resolve))
 
   it('starts with the next applied event by default, and sends its position first', async () => {
@@ -227,7 +227,7 @@ describe('EventStream', () => {
     expect(sink.text).not.to.include('event: reset')
   })
 
-  it('detects another history by the digest at its position', async () => {
+  it('detects a replaced log history by the digest at its position', async () => {
     start({ since: 5 })
     await told(5)
     log.replace('b', 12)
@@ -242,7 +242,7 @@ describe('EventStream', () => {
     expect(sink.events().at(-1)).to.deep.equal({ name: 'change', data: { position: 13, digest: 'b13' } })
   })
 
-  it('detects another history also before it has sent an event', async () => {
+  it('detects a replaced log history even before it has sent an event', async () => {
     start({ since: 10 })
     await settled()
     log.replace('b', 10)
@@ -251,7 +251,7 @@ describe('EventStream', () => {
     expect(sink.told()).to.deep.equal([])
   })
 
-  it("detects another history by a log that ends before the client's position", async () => {
+  it("detects a replaced log history by a log that ends before the client's position", async () => {
     start({ since: 99 })
     await until(() => sink.text.includes('event: reset'))
     expect(sink.events()).to.deep.equal([{ name: 'reset', data: { position: 10, reason: 'other-history' } }])
@@ -270,7 +270,7 @@ describe('EventStream', () => {
     await until(() => sink.told().at(-1) === 9)
   })
 
-  it('does not send another history as its own if the log changes during a read', async () => {
+  it('does not send events of another history if the log changes during a read', async () => {
     start({ since: 5 })
     log.meanwhile = () => {
       log.replace('b', 7)
@@ -333,7 +333,7 @@ describe('EventStream', () => {
     expect(warnings).to.deep.equal([])
   })
 
-  it('disconnects a client that does not read, also without further events', async () => {
+  it('disconnects a client that does not read, even without further events', async () => {
     for (const more of [1, 0]) {
       sink = new Sink()
       warnings = []
@@ -387,7 +387,7 @@ describe('EventStream', () => {
   })
 })
 
-/** As much of a response as a stream uses; corked, it is a connection that takes nothing. */
+/** The part of a response that a stream uses. While corked, it acts as a connection that accepts no data. */
 class Sink extends Writable {
   text = ''
 

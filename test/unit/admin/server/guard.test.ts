@@ -17,7 +17,10 @@ const remote: Addresses = ['192.0.2.7', '192.0.2.1']
 const foreign = { host: 'evil.example' }
 const withToken = (token: string) => ({ authorization: `Bearer ${token}` })
 
-/** Returns a function that passes a request through a guard. Its status is 200 if the handler has run. */
+/**
+ * Returns a function that passes a request through the access check. Its status is 200 if the handler has
+ * run.
+ */
 function guarded(options: Partial<AccessControlOptions> = {}, handle = () => {}) {
   const guard = createAccessControl({
     ...noTokens,
@@ -48,7 +51,7 @@ async function expectStatus(status: number, pending: Promise<Context>): Promise<
   expect(got, `${method} ${url} ${JSON.stringify(headers)}`).to.equal(status)
 }
 
-describe('the guard of an Admin API', () => {
+describe('the access check of an Admin API', () => {
   describe('checks the Host, and', () => {
     it('accepts the names of the machine, its listeners and its origins, in any spelling', async () => {
       const origins = ['https://admin.example.com:8443', 'http://[2001:db8::1]', 'null']
@@ -59,7 +62,7 @@ describe('the guard of an Admin API', () => {
         await expectStatus(200, guarded({ origins })('GET /', { host }))
     })
 
-    it('refuses other names and addresses', async () => {
+    it('rejects other names and addresses', async () => {
       for (const host of [
         'evil.example',
         'localhost.evil.example',
@@ -112,7 +115,7 @@ describe('the guard of an Admin API', () => {
       }
     })
 
-    it('lets any other page read only the refusal', async () => {
+    it('lets any other page read only the rejection', async () => {
       for (const origin of ['http://localhost:8002', 'https://localhost:8001', 'null']) {
         const { status, response } = await send('POST /', { origin })
         expect([status, { ...response.headers }]).to.deep.equal([
@@ -129,7 +132,7 @@ describe('the guard of an Admin API', () => {
       expect((await send('GET /')).response.headers).to.have.all.keys('vary')
     })
 
-    it('takes the scheme of a listed origin for its host, as a proxy may terminate TLS', async () => {
+    it('assumes the scheme of a listed origin for requests to its host, as a proxy may terminate TLS', async () => {
       const schemeOf = async (host: string) => (await send('GET /', { host })).state.scheme
       expect([await schemeOf('admin.EXAMPLE.com'), await schemeOf('localhost')]).to.deep.equal([
         'https',
@@ -137,7 +140,7 @@ describe('the guard of an Admin API', () => {
       ])
     })
 
-    it('logs each refused origin once, and no more than 20', async () => {
+    it('logs each rejected origin once, and no more than 20', async () => {
       const logged: unknown[] = []
       const send = guarded({ logger: { ...silentLogger, warn: (_, fields) => logged.push(fields) } })
       const refused = Array.from({ length: 25 }, (_, i) => `https://${i}.example`)
@@ -149,7 +152,7 @@ describe('the guard of an Admin API', () => {
   })
 
   describe('checks the token, and', () => {
-    it('asks for one as soon as any kind is configured', async () => {
+    it('requires one as soon as any kind of token is configured', async () => {
       const kinds = [{ tokens: ['a'] }, { readTokens: ['a'] }, { tokens: ['a'], readTokens: ['b'] }]
       for (const options of [...kinds, { requiresToken: true }, { users: new OneUser(null) }])
         await expectStatus(401, guarded(options)('GET /'))
@@ -181,7 +184,7 @@ describe('the guard of an Admin API', () => {
       await expectStatus(401, send('GET /'))
     })
 
-    it('refuses the response to a user who is deleted while the handler runs', async () => {
+    it('withholds the response from a user who is deleted while the handler runs', async () => {
       const users = new OneUser(userWith('own'))
       await expectStatus(401, guarded({ users }, () => users.change(null))('GET /', withToken('own')))
     })
@@ -201,12 +204,12 @@ describe('the guard of an Admin API', () => {
     })
   })
 
-  describe('that other machines can reach', () => {
+  describe('on an address that other machines can reach', () => {
     it('refuses to start without a token', () => {
       expect(() => guarded({ listens: [{ host: '::1', port: 1 }, ...everywhere] })).to.throw('0.0.0.0:8001')
     })
 
-    it("gives them only probes and metrics if Kong's variables have opened it", async () => {
+    it("serves remote clients only probes and metrics if Kong's variables have exposed it", async () => {
       const send = guarded({ listens: everywhere, isLocalOnly: true })
       const sidecar: Addresses = ['127.0.0.6', '192.0.2.1']
       for (const addresses of [remote, sidecar, ['192.0.2.7', '127.0.0.1'] as const]) {
@@ -218,7 +221,7 @@ describe('the guard of an Admin API', () => {
       await expectStatus(403, send('GET /status', foreign))
     })
 
-    it('still takes any Host for these paths once it has a token, and for no others', async () => {
+    it('still accepts any Host for probes and metrics once it has a token, but for no other paths', async () => {
       const send = guarded({ listens: everywhere, isLocalOnly: true, tokens: ['root'] })
       await expectStatus(200, send('GET /health', foreign, remote))
       await expectStatus(401, send('GET /metrics', foreign, remote))

@@ -22,16 +22,16 @@ describe('the tokens of an Admin API', () => {
     expect([known.includes('one'), known.includes('ci')]).to.deep.equal([true, false])
   })
 
-  it('may be sent with their email address, as up to 0.4.0', () => {
+  it('are accepted with or without their email address prefix, as up to 0.4.0', () => {
     for (const text of ['three', 'mira@example.com:three'])
       expect(find(text)?.name).to.equal('mira@example.com')
   })
 
-  it('only read if they are in both lists', () => {
+  it('are read-only if they are listed both as read tokens and as write tokens', () => {
     expect(find('both')?.isReader).to.equal(true)
   })
 
-  it("come from the scheme Bearer, or else from Kong's header", () => {
+  it("are read from a Bearer header, or else from Kong's header", () => {
     const tokenOf = (authorization: string) =>
       presentedToken(contextOf('GET /', { authorization, 'kong-admin-token': 'other' }).req)
     for (const header of ['Bearer abc', 'bearer   abc  ']) expect(tokenOf(header), header).to.equal('abc')

@@ -18,7 +18,7 @@ describe('form parameters', () => {
     expect(form('a=100%&b=%zz%4')).to.deep.equal({ a: '100%', b: '%zz%4' })
   })
 
-  it('refuses percent-encoding that is not UTF-8', () => {
+  it('rejects percent-encoding that is not UTF-8', () => {
     for (const text of ['a=%ff', '%c3=1', 'a=%ed%a0%80'])
       expect(() => form(text)).to.throw(AdminError, 'not UTF-8')
   })
@@ -52,13 +52,13 @@ describe('form parameters', () => {
     expect(form('a[]=1&b[=2')).to.deep.equal({ 'a[]': '1', 'b[': '2' })
   })
 
-  it('refuses more than a hundred form parameters', () => {
+  it('rejects more than a hundred form parameters', () => {
     const fields = (count: number) => Array.from({ length: count }, (_, i) => `a.${i}=x`).join('&')
     expect(Object.keys(form(fields(100)).a as object)).to.have.length(100)
     expect(() => form(fields(101))).to.throw(AdminError, 'Too many form fields: 101')
   })
 
-  it('refuses a form parameter with both a value and parts', () => {
+  it('rejects a form parameter with both a value and nested parameters', () => {
     for (const text of ['a=1&a.b=2', 'a.b=2&a=1', 'a.b.c=1&a.b=2']) {
       expect(() => form(text)).to.throw(AdminError, 'both as a value and through nested fields')
     }
@@ -99,7 +99,7 @@ describe('hostile parameters', () => {
     expect(Object.keys(form('__proto__.a=1'))).to.deep.equal(['__proto__'])
   })
 
-  it('refuses parameters above the nesting limit, by dots, brackets, objects or lists', () => {
+  it('rejects parameters above the nesting limit, by dots, brackets, objects or lists', () => {
     const deep = (open: string, close: string) =>
       JSON.parse(`{"a":${open.repeat(5000)}1${close.repeat(5000)}}`)
     expect(() => form(`${'a.'.repeat(5000)}a=1`)).to.throw(AdminError, '32 levels')
@@ -108,7 +108,7 @@ describe('hostile parameters', () => {
     expect(() => json(deep('[', ']'))).to.throw(AdminError, '32 levels')
   })
 
-  it("refuses text that Postgres can't store, and names the parameter", () => {
+  it("rejects text that Postgres can't store, and reports the parameter", () => {
     const text = 'a contains a character that cannot be stored: NUL or an unpaired surrogate'
     for (const bad of ['x\0', '\ud800', '\udc00x']) {
       for (const body of [{ a: bad }, { a: [bad] }, { a: [{ [bad]: 1 }] }] as JsonObject[]) {

@@ -1,4 +1,5 @@
-// What people see of events: all but what is secret, and nothing of what this node does not know.
+// Events as Admin API clients see them: secrets are masked, and so is everything that this node cannot
+// classify.
 import { expect } from 'chai'
 import { Redaction } from '../../../../src/admin/server/redaction.ts'
 import type { Json, JsonObject, Row } from '../../../../src/base/json.ts'
@@ -206,7 +207,7 @@ describe('Redaction', () => {
     expect(shown('log', row, 2)).to.deep.equal({ key: '******', table: '******' })
   })
 
-  it("shows a custom plugin's undeclared texts from the right admin on", () => {
+  it("shows a custom plugin's undeclared strings only to callers with at least admin rights", () => {
     const change = event('plugins', { new: { id, name: 'vault', config: { url: 'http://a' } } })
     expect(redaction.show(change, 'admin').new?.config).to.deep.equal({ url: 'http://a' })
     expect(redaction.show(change, 'consumers').new?.config).to.deep.equal({ url: '******' })
@@ -221,7 +222,7 @@ describe('Redaction', () => {
     expect([nameFor('users'), nameFor('admin')]).to.deep.equal(['mira', '******'])
   })
 
-  it('finds a column that any table hides from a reader', () => {
+  it('identifies a column that is secret in any table', () => {
     expect([redaction.findSecret(['name', 'secret']), redaction.findSecret(['name', 'id'])]).to.deep.equal([
       'secret',
       undefined,

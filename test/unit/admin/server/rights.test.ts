@@ -17,7 +17,7 @@ describe('the rights of a caller', () => {
     expect(shown('auditor', 'super-admin')).to.equal(undefined)
   })
 
-  it('include secrets from the role admin on', () => {
+  it('include secrets for the role admin and above', () => {
     const roles = ['read-only', 'consumer-admin', 'admin', 'super-admin']
     expect(roles.filter((role) => !isReader(callerWith(role)))).to.deep.equal(['admin', 'super-admin'])
   })
@@ -30,7 +30,7 @@ describe('the rights of a caller', () => {
     ['admin', 'users', 'requires the super-admin role'],
   ]
   for (const [role, needed, reason] of refusals)
-    it(`do not include "${needed}" with the role ${role}, and the refusal explains why`, () => {
+    it(`do not include "${needed}" with the role ${role}, and the rejection explains why`, () => {
       expect(() => requireRight(callerWith(role), needed)).to.throw(reason)
     })
 })

@@ -21,7 +21,7 @@ function closedBy(first: Partial<TokenOptions>, ...reloads: Partial<TokenOptions
 describe('the connections of admin tokens', () => {
   const tokens = ['a', 'b']
 
-  it('close if their token is removed or has other rights, and stay if it is renamed', () => {
+  it('close if their token is removed or has other rights, and stay open if it is renamed', () => {
     expect(closedBy({ tokens }, { tokens: ['renamed:b'] })).to.deep.equal(['a'])
     expect(closedBy({ tokens }, { tokens: ['a'], readTokens: ['b'] })).to.deep.equal(['b'])
   })
@@ -33,7 +33,7 @@ describe('the connections of admin tokens', () => {
     expect(closedBy({ tokens }, { tokens }, { tokens })).to.deep.equal([])
   })
 
-  it('count only the latest request, as a reverse proxy sends those of many callers', () => {
+  it('are tracked by their latest request only, as a reverse proxy sends the requests of many callers', () => {
     const connections = new TokenConnections({ ...noTokens, tokens })
     const socket = send(connections, 'b', send(connections, 'a'))
     connections.reload({ ...noTokens, tokens: ['b'] })

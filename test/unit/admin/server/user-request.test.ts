@@ -28,12 +28,12 @@ async function heldBack(fields?: Partial<UserRow>) {
 }
 
 describe("a request with a user's token", () => {
-  it('admits no user that is disabled, expired, or has another token', async () => {
+  it('is rejected if the user is disabled, expired, or has another token', async () => {
     for (const fields of [{ enabled: false }, { expires_at: 0 }, { token_hash: 'other' }])
       expect(await begin('GET /', fields).request.authenticate()).to.equal(undefined)
   })
 
-  it('admits no user that is deleted during the lookup, even if the node skips the event', async () => {
+  it('is rejected if the user is deleted during the lookup, even if the node skips the event', async () => {
     for (const remove of [(users: OneUser) => users.change(null), (users: OneUser) => users.skipTo(null)]) {
       const { request, users, socket } = begin('GET /')
       const found = request.authenticate()
@@ -51,7 +51,7 @@ describe("a request with a user's token", () => {
     expect(await found).to.equal(undefined)
   })
 
-  it('takes the roles that the user has after a change during the lookup', async () => {
+  it('uses the roles that the user has after a change during the lookup', async () => {
     const { request, users } = begin('GET /')
     const found = request.authenticate()
     users.change({ roles: ['read-only'] })
@@ -82,7 +82,7 @@ describe("a request with a user's token", () => {
     expect(socket.destroyed).to.equal(false)
   })
 
-  it('loses its connection when the user expires, however far away that is', async () => {
+  it('loses its connection when the user expires, however far in the future that is', async () => {
     const { clock, users, socket } = await heldBack({ expires_at: 1000 })
     clock.advance(999)
     users.change({ expires_at: 2000 })
@@ -95,7 +95,7 @@ describe("a request with a user's token", () => {
     expect(socket.destroyed).to.equal(true)
   })
 
-  it('refuses the response to a read after a revocation, but not that to a write', async () => {
+  it('gets no response to a read after a revocation, but still gets the response to a write', async () => {
     const [read, write] = [await admitted('GET /'), await admitted('POST /')]
     read.request.checkResponse()
     for (const { users } of [read, write]) users.change(null)
@@ -120,7 +120,7 @@ describe("a request with a user's token", () => {
     expect([socket.writableCorked, socket.destroyed]).to.deep.equal([0, false])
   })
 
-  it('loses its connection after skipped events if the user is gone, or the lookup fails', async () => {
+  it('loses its connection after skipped events if the user was deleted, or the lookup fails', async () => {
     const [gone, unknown] = [await heldBack(), await heldBack()]
     unknown.users.find = () => Promise.reject(new Error('unavailable'))
     for (const { users } of [gone, unknown]) users.skipTo(null)
@@ -128,7 +128,7 @@ describe("a request with a user's token", () => {
     expect([gone.socket.destroyed, unknown.socket.destroyed]).to.deep.equal([true, true])
   })
 
-  it('leaves no watcher or timer, and spares the connection once it has ended', async () => {
+  it('leaves no watcher or timer, and does not close the connection once the request has ended', async () => {
     const { request, users, clock, socket } = await heldBack({ expires_at: 1000 })
     users.find = () => Promise.reject(new Error('unavailable'))
     users.skipTo(null)

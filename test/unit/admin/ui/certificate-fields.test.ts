@@ -19,7 +19,7 @@ describe('the expiry of a certificate in the Admin UI', () => {
     )
   })
 
-  it('is unknown for a vault reference and for a damaged text', () => {
+  it('is unknown for a vault reference and for a damaged certificate', () => {
     for (const text of ['{vault://env/cert}', '', chain.slice(0, 92)])
       expect(expiryTimeOf(text)).to.equal(undefined)
   })

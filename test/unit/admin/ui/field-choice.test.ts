@@ -42,7 +42,7 @@ describe('the Admin UI', () => {
     }
   })
 
-  it('shows the usual and the required fields of a custom plugin first, whatever their help says', () => {
+  it('shows the common and the required fields of a custom plugin first, whatever their help text', () => {
     const plugin = definePlugin({
       name: 'own',
       about: { usualFields: ['late', 'misspelt'] },
@@ -91,7 +91,7 @@ describe('the Admin UI', () => {
     expect(hasEffect(stream, priority)).to.equal(false)
   })
 
-  it('names a CA certificate by its subject, or else by its id', () => {
+  it('labels a CA certificate by its subject, or else by its id', () => {
     const id = '12345678-0000'
     for (const cert of [chain, ...rootCertificates.slice(0, 40)]) {
       const { CN, O } = new X509Certificate(cert).toLegacyObject().subject

@@ -1,4 +1,4 @@
-// A form stores what it shows.
+// A form must save exactly the value that it displays.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import {
@@ -33,7 +33,7 @@ const text = { type: 'string' }
 const list: FormField = { path: 'config.rules', type: 'array', elements: text }
 const map: FormField = { path: 'config.texts', type: 'map', values: text }
 
-describe('fields of a form', () => {
+describe('fields of an Admin UI form', () => {
   const forms: Record<string, readonly FormField[]> = {
     ...Object.fromEntries(
       [...model.entities.keys()].map((name) => [name, formFieldsOf([asSchema(model.entityDocument(name))])]),
@@ -49,7 +49,7 @@ describe('fields of a form', () => {
 
   // The values have the types of their fields, and ignore all other rules. So the valid values are among
   // them.
-  it('give back each value of each entity and plugin, after all controls were typed into @slow', () => {
+  it('keep each value of each entity and plugin after all their controls were edited and restored @slow', () => {
     for (const [name, form] of Object.entries(forms)) {
       const fields = form.filter(({ type }) => type !== 'boolean' && type !== 'foreign')
       const rows = fc
@@ -76,7 +76,7 @@ describe('fields of a form', () => {
     expect(fieldOf('http-log', 'config.headers').encrypted).to.equal(true)
   })
 
-  it('have boxes for Lua, also while it is short or missing', () => {
+  it('use multi-line boxes for Lua code, even while it is short or missing', () => {
     expect(notationOf(fieldOf('pre-function', 'config.access'), [])).to.equal('boxes')
     expect(notationOf(fieldOf('post-function', 'config.log'), ['return'])).to.equal('boxes')
     expect(notationOf(fieldOf('http-log', 'config.custom_fields_by_lua'), null)).to.equal('boxes')
@@ -88,7 +88,7 @@ describe('fields of a form', () => {
     expect(notationOf(keyOf('certificates'), null)).to.equal('block')
   })
 
-  it('have the simplest notation that keeps the value', () => {
+  it('use the simplest notation that keeps the value', () => {
     const lists = [['a', 'b, c'], ['a\nb'], ['a\r\nb'], [' a'], ['a\rb'], ['']]
     expect(lists.map((value) => notationOf(list, value))).to.deep.equal([
       'list',
@@ -102,13 +102,13 @@ describe('fields of a form', () => {
     expect(maps.map((value) => notationOf(map, value))).to.deep.equal(['map', 'boxes', 'boxes'])
   })
 
-  it('split a list of headers at commas only if it has names alone', () => {
+  it('split a list of headers at commas only if it has only header names', () => {
     const parse = (typed: string) => parseText({ ...list, path: 'config.extra_headers' }, typed, 'list')
     expect(parse('Accept, Vary')).to.deep.equal(['Accept', 'Vary'])
     expect(parse('Cache-Control: no-cache, no-store')).to.deep.equal(['Cache-Control: no-cache, no-store'])
   })
 
-  it('refuse a name that is typed twice, unless it can have several values', () => {
+  it('reject a name that is typed twice, unless it can have several values', () => {
     const typed = 'a: 1\na: 2'
     expect(() => parseText(map, typed, 'map')).to.throw('The name “a” is used twice')
     expect(parseText({ ...map, values: list }, typed, 'map')).to.deep.equal({ a: ['1', '2'] })
@@ -128,7 +128,7 @@ describe('fields of a form', () => {
     expect(notationOf(sources, value)).to.equal('addresses')
   })
 
-  it('refuse a whole number that would be stored with other digits', () => {
+  it('reject an integer that would be stored with other digits', () => {
     const number = { path: 'config.account', type: 'integer' }
     expect(parseText(number, '9007199254740992', 'line')).to.equal(2 ** 53)
     const refusal = /^9007199254740993 has too many digits/
@@ -136,7 +136,7 @@ describe('fields of a form', () => {
     expect(() => parseText(map, '{"a": [9007199254740993]}', 'json')).to.throw(refusal)
   })
 
-  it('refuse boxes of a map that would lose a value', () => {
+  it('reject map entries with a duplicate or empty name', () => {
     const box = { name: 'a', text: 'b' }
     expect(() => parseBoxes(map, [box, box])).to.throw('The name “a” is used twice')
     expect(() => parseBoxes(map, [{ ...box, name: '' }])).to.throw('Each value needs a name')

@@ -1,4 +1,4 @@
-// What people type into the search field of the page.
+// Parsing the text that users type into the search field of the Admin UI.
 import { expect } from 'chai'
 import { parseRequest, shellQuote, withoutSecrets } from '../../../../src/admin/ui/words/curl.ts'
 import { filterTerm, parseFilter } from '../../../../src/admin/ui/words/filter.ts'
@@ -28,16 +28,16 @@ describe('pasted request', () => {
     it(`is read from ${text}`, () => expect(parseRequest(text)).to.deep.equal({ method, url, headers }))
   }
 
-  it('stands in links without its login and query', () => {
+  it('appears in links without its credentials and query', () => {
     expect(withoutSecrets('http://mira:p@ss@a.test/x@y?apikey=secret')).to.equal('http://a.test/x@y')
   })
 
-  it('is none for names and addresses', () => {
+  it('is not recognized in plain names and addresses', () => {
     for (const text of ['', 'orders', 'curl', '192.0.2.1:80', 'http'])
       expect(parseRequest(text), text).to.equal(undefined)
   })
 
-  it('is written so that a shell takes it as one word', () => {
+  it('is quoted so that a shell reads it as one word', () => {
     expect(['http://a.test/x', "a b'$(c)"].map(shellQuote)).to.deep.equal([
       'http://a.test/x',
       `'a b'\\''$(c)'`,
@@ -46,7 +46,7 @@ describe('pasted request', () => {
 })
 
 describe('filter of a list', () => {
-  it('has the known names apart from the words', () => {
+  it('separates terms with a known name, such as tag:shop, from free text', () => {
     const text = `Tag:shop 192.0.2.1:80 ${filterTerm('tag', 'two words')} host:a tag:`
     expect(parseFilter(text, ['tag'])).to.deep.equal({
       words: '192.0.2.1:80  host:a',

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { parseWarnings } from '../../../../src/admin/ui/words/warnings.ts'
 
 describe('warnings of a write', () => {
-  it('are told apart although they contain commas, and get their letters back', () => {
+  it('are split correctly although they contain commas, and their escaped characters are decoded', () => {
     const headers = new Headers([
       ['X-Troop-Warning', 'paths[1]: /\\u00fc matches nothing, since it is not encoded'],
       ['X-Troop-Warning', 'config.redis.port: is not used'],

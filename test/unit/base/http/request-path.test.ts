@@ -28,12 +28,12 @@ describe('normalizePath', () => {
     ])
   })
 
-  it('refuses bad escapes, NUL, and paths above the root', () => {
+  it('rejects bad escapes, NUL, and paths above the root', () => {
     const paths = ['/%zz', '/a%', '/a%0', '/a%00b', '/..', '/a/../../b', '/%2e%2e/x']
     expect(paths.map(normalizePath)).deep.equal(paths.map(() => undefined))
   })
 
-  it('is undone by encodePath: the result is the same path', () => {
+  it('is reversed by encodePath, whose result normalizes to the same path', () => {
     const piece = fc.constantFrom(
       '/',
       '/',

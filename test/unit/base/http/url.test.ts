@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { parseOrigin } from '../../../../src/base/http/url.ts'
 
-describe('a typed origin', () => {
+describe('an origin that a user has entered', () => {
   it('is normalized to the form that browsers send', () => {
     for (const [typed, sent] of [
       ['https://app.example.com', 'https://app.example.com'],

@@ -39,7 +39,7 @@ describe('a line sink', () => {
     clock.advance(1000)
   }
 
-  it('completes a line for a slow reader before the line of another source', () => {
+  it('completes a line for a slow reader before it writes the line of another source', () => {
     room = 2
     sink.write(Buffer.from('first\n'), source())
     sink.write(Buffer.from('second\n'), source())
@@ -58,7 +58,7 @@ describe('a line sink', () => {
     expect([written, bytes.length]).deep.equal([text, 0])
   })
 
-  it('drops and counts the lines beyond the limit of their source, and takes the lines of others', () => {
+  it('drops and counts the lines beyond the limit of their source, and accepts the lines of other sources', () => {
     const busy = source(4)
     for (const lines of ['a\nb\n', 'c\nd\ne\n']) sink.write(Buffer.from(lines), busy)
     sink.write(Buffer.from('own\n'), source(4))
@@ -98,14 +98,14 @@ describe('a line buffer', () => {
     expect(texts()).deep.equal(['a\n', 'b\nc\n'])
   })
 
-  it('takes more lines into one write while it is busy, up to 512 KiB', () => {
+  it('batches more lines into one write while it is busy, up to 512 KiB', () => {
     for (let n = 0; n < 2000; n++) buffer.append('x'.repeat(1023))
     expect(writes.at(-1)?.length).within(500 * 1024, 512 * 1024)
     buffer.flush()
     expect(texts().join('').length).equal(2000 * 1024)
   })
 
-  it('keeps lines of any length whole and in order', () => {
+  it('keeps lines of any length intact and in order', () => {
     const lines = [1, 20_000, 20_000, 21_845, 100_000, 1].map((length) => '€'.repeat(length))
     for (const line of lines) buffer.append(line)
     buffer.flush()
@@ -114,7 +114,7 @@ describe('a line buffer', () => {
 })
 
 describe("the relay of a worker's lines", () => {
-  it('drops and reports lines while the agent is 16 MiB behind', async () => {
+  it('drops and reports lines while the main thread is 16 MiB behind', async () => {
     const reports: Parameters<typeof collect>[0] = []
     const taken = Promise.withResolvers<void>()
     let sent = 0
@@ -135,7 +135,7 @@ describe("the relay of a worker's lines", () => {
     expect(sent).equal(3)
   })
 
-  it('asks for a reply once for each MiB, which confirms the earlier lines too', async () => {
+  it('requests a reply once for each MiB, which confirms the earlier lines too', async () => {
     let [posted, sent] = [0, 0]
     const agent = { postLines: () => void posted++, sendLines: async () => void sent++ }
     const write = lineRelay(agent, { clock: new ManualClock(), logger: collect([]) })

@@ -26,7 +26,7 @@ describe('an address list', () => {
     expect(new AddressList(['::/0']).has('fd00::1')).equal(true)
   })
 
-  it('contains no IPv4 client in an IPv6 range, as a running Kong 3.9.3 answered', () => {
+  it('contains no IPv4 client in an IPv6 range, as observed in Kong 3.9.3', () => {
     for (const range of ['::/0', '::/3', '::ffff:0:0/95'])
       for (const address of ['127.0.0.1', '::ffff:127.0.0.1', '::ffff:7f00:1'])
         expect(new AddressList(['192.0.2.0/24', range]).has(address), `${address} in ${range}`).equal(false)
@@ -48,7 +48,7 @@ describe('an address list', () => {
     )
   })
 
-  it('returns the reason why text is neither an address nor a range', () => {
+  it('returns the reason why a string is neither an address nor a range', () => {
     for (const bad of ['hello', '', '1.2.3', '256.1.1.1', '1.2.3.4/8/9', 'fe80::1::2', '01.2.3.4']) {
       expect(validateRange(bad), bad).equal('Invalid IP')
     }

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { isPort, parseHost } from '../../../../src/base/net/address.ts'
 
-describe('a typed host', () => {
+describe('a host that a user has entered', () => {
   it('is a name or an address', () => {
     for (const host of [
       'localhost',

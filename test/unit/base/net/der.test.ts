@@ -17,7 +17,7 @@ describe('ASN.1', () => {
     ['an indefinite length', '048068690000'],
     ['a length of five bytes', '0485000000000168'],
   ] as const)
-    it(`refuses an element with ${fault}`, () => {
+    it(`rejects an element with ${fault}`, () => {
       const bytes = Buffer.from(hex, 'hex')
       expect(() => readElement(bytes)).throw(RangeError)
       expect(contentOf(tags.octets, bytes)).equal(undefined)

@@ -19,7 +19,7 @@ describe('a connection string of libpq', () => {
     expect(servers('postgres://')).to.deep.equal([[undefined, undefined]])
   })
 
-  it('has the same parts in both forms', () => {
+  it('is parsed the same way as a URL and as key=value pairs', () => {
     const uri =
       "postgres://me%40corp:p%2F%20'w+d@db:5/my%20db?sslmode=require&options=-c%20a%3Db&connect_timeout=4"
     const pairs = String.raw`user=me@corp password='p/ \'w+d' host = db port=5 dbname=my\ db sslmode=require options='-c a=b' connect_timeout=4`
@@ -36,14 +36,14 @@ describe('a connection string of libpq', () => {
     }
   })
 
-  it('takes no @ in a parameter for the end of the login', () => {
+  it('does not mistake an @ in a parameter for the end of the credentials', () => {
     for (const login of ['', 'me@', 'me:pw@', 'me:p@w@', 'me:p?w@']) {
       const url = parsePostgresUrl(`postgres://${login}db?user=me@corp`)
       expect([url.servers[0]?.host, url.user], login).to.deep.equal(['db', 'me@corp'])
     }
   })
 
-  it('is refused with a reason that repeats nothing of the password', () => {
+  it('is rejected with a reason that repeats nothing of the password', () => {
     for (const [text, reason] of Object.entries({
       'postgres://me:hush/hush@db/x': 'encode / in a password as %2F',
       'postgres://me:12/hush@db/x': 'encode / in a password as %2F',
@@ -66,7 +66,7 @@ describe('a connection string of libpq', () => {
     }
   })
 
-  it('of a replica may have the forms of the pg package', () => {
+  it('may use the syntax of the pg package if it is for a replica', () => {
     for (const [text, parts] of Object.entries({
       'postgres://me:100%@db?unknown=1&connect_timeout=soon': { password: '100%' },
       'postgres://me:a@b@db?options=-c+a=b#note': { password: 'a@b', options: '-c a=b' },

@@ -4,7 +4,7 @@ import { ownHeap } from '../../../../src/base/node-internals/thread-heap.ts'
 import { median } from '../../../support/measure.ts'
 
 describe('the garbage of a thread', () => {
-  it('does not count as kept while it is in the young generation', () => {
+  it('does not count as retained memory while it is in the young generation', () => {
     const heap = ownHeap(systemClock)
     // A collection between the two readings can spoil an attempt.
     const growths = Array.from({ length: 9 }, () => {

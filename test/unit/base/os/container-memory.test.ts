@@ -10,7 +10,7 @@ interface Group {
   limitMb: number
   usedMb?: number
   sharedMb?: number
-  /** Only version 1 has it. */
+  /** Only version 1 of control groups has this value. */
   kernelMb?: number
 }
 
@@ -49,7 +49,7 @@ describe('the memory of a container', () => {
     expect(start({ limitMb: 256, usedMb: 129, sharedMb: 26 }).read(estimates)).to.equal('129 of 256')
   })
 
-  it("counts the kernel's memory in version 1, but not its large caches", () => {
+  it("counts the kernel's memory with cgroups v1, but not its large caches", () => {
     const readings = [0, 8, 90].map((kernelMb) =>
       start({ limitMb: 256, usedMb: 129, kernelMb }).read(estimates),
     )
@@ -92,7 +92,7 @@ describe('the memory of a container', () => {
     expect(start({ limitMb, usedMb: 129 }).read()).to.equal(`129 of ${limitMb}`)
   })
 
-  it('goes by the limit with the least room', () => {
+  it('uses the limit with the least free memory', () => {
     const own = { limitMb: 256, usedMb: 100 }
     expect(start(own, { limitMb: 1000, usedMb: 500 }).read()).to.equal('100 of 256')
     expect(start(own, { limitMb: 1000, usedMb: 900 }).read()).to.equal('900 of 1000')

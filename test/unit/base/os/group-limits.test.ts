@@ -21,7 +21,7 @@ describe('the CPU limit', () => {
   })
 })
 
-describe('the use of a group', () => {
+describe('the memory usage of a control group', () => {
   const useWith = (version: 1 | 2, files: Files) =>
     withFiles(files, (dir) => groupUse({ dir, version, limitBytes: 1 }))
   const common = 'anon 1000\nfile 90000\nshmem 200\nsock 30\nsock_throttled 7\nslab_reclaimable 5000\n'

@@ -17,7 +17,7 @@ describe('a TCP port', () => {
     server.close()
   })
 
-  it('is free again after it was tried', async () => {
+  it('is free again after a trial bind', async () => {
     const port = await tryPort(anyPort)
     expect(await canBind({ ...anyPort, port })).equal(true)
   })

@@ -34,14 +34,14 @@ describe('a spool', () => {
     return paths.filter((_, i) => targets[i]?.startsWith(dir))
   }
 
-  it('returns its texts and their size, and leaves no file behind', async () => {
+  it('returns its strings and their size, and leaves no file behind', async () => {
     await using spool = await filled()
     expect((await collect(spool.read())).join('') === texts.join('')).to.equal(true)
     expect(spool.bytes).to.equal(Buffer.byteLength(texts.join('')))
     expect(await readdir(dir)).to.deep.equal([])
   })
 
-  it('returns a range of its texts', async () => {
+  it('returns a range of its strings', async () => {
     await using spool = new Spool(dir)
     for (const text of 'abcd') await spool.add(text)
     expect([spool.count, await collect(spool.read(1, 3))]).to.deep.equal([4, ['b', 'c']])
@@ -60,7 +60,7 @@ describe('a spool', () => {
     expect([counts, await openFiles()]).to.deep.equal([[0, 1, 1], []])
   })
 
-  it('writes no text in clear, and notices a file that is cut short', async function () {
+  it('writes no plaintext, and detects a truncated file', async function () {
     if (process.platform !== 'linux') this.skip()
     await using spool = await filled()
     const [path = ''] = await openFiles()
@@ -70,7 +70,7 @@ describe('a spool', () => {
     expect(await collect(spool.read()).catch((error) => error)).to.be.an('error')
   })
 
-  it('writes equal texts as different bytes', async function () {
+  it('writes equal strings as different bytes', async function () {
     if (process.platform !== 'linux') this.skip()
     await using spool = new Spool(dir)
     for (let i = 0; i < 2; i++) await spool.add('x'.repeat(3e6))
@@ -78,18 +78,18 @@ describe('a spool', () => {
     expect(content.indexOf(content.subarray(0, 32), 1)).to.equal(-1)
   })
 
-  it('keeps its texts in memory if it cannot write to its directory', async () => {
+  it('keeps its strings in memory if it cannot write to its directory', async () => {
     await using spool = await filled(join(dir, 'absent'))
     expect((await collect(spool.read())).join('') === texts.join('')).to.equal(true)
   })
 
-  it('names the directory that it cannot write to if memory is short, too', async () => {
+  it('reports the directory that it cannot write to if memory is low too', async () => {
     const error = await filled(join(dir, 'absent'), 32).catch((error) => error)
     expect(error).to.include({ code: 'spool-failed' })
     expect(error.message).to.include(join(dir, 'absent'))
   })
 
-  it('keeps no texts in the memory of a container that is nearly full', async () => {
+  it('keeps no strings in the memory of a container that is nearly full', async () => {
     const error = await filled(join(dir, 'absent'), 256, 240).catch((error) => error)
     expect(error).to.include({ code: 'spool-failed' })
   })

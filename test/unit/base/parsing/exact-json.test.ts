@@ -14,7 +14,7 @@ describe('tryParseExact', () => {
     expect(rewritten(text)).to.equal(text)
   })
 
-  it('leaves a long number that a double keeps a number', () => {
+  it('parses a long number as a normal number if a double preserves it', () => {
     expect(tryParseExact('[0.30000000000000004,1e+200,1e400]'))
       .to.have.length(3)
       .and.include.members([0.30000000000000004, 1e200])

@@ -31,7 +31,7 @@ describe('countJson', () => {
     ),
   )
 
-  itHolds('counts the valid start of a text, whatever follows', 10_000, (numRuns) =>
+  itHolds('counts the values in the valid start of the input, whatever follows', 10_000, (numRuns) =>
     fc.assert(
       fc.property(validJson, nearJson, (start, rest) => jsonCost(`[${start},${rest}`) >= jsonCost(start)),
       { numRuns },
@@ -63,7 +63,7 @@ describe('jsonCost', () => {
     expect(factorOf('records')).to.be.below(8)
   })
 
-  it('charges a known shape again once a body has too many shapes to share their classes', () => {
+  it("charges a known shape again once a body has too many shapes to share V8's hidden classes", () => {
     const shapes = (count: number) => Array.from({ length: count }, (_, i) => `{"k${i}":0},`).join('')
     const addedBytes = (start: string) =>
       countJson(`[{"a":0},${start}{"a":0}]`).nameBytes - countJson(`[{"a":0},${start}0]`).nameBytes

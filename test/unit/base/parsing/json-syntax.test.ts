@@ -27,7 +27,7 @@ describe('visitJson', () => {
     ),
   )
 
-  it('takes a million levels, and a million escapes in one string @slow', () => {
+  it('handles a million levels, and a million escapes in one string @slow', () => {
     const nested = `${'[{"a":'.repeat(500_000)}"${'\\n'.repeat(1_000_000)}"${'}]'.repeat(500_000)}`
     expect(visitJson(nested, () => {})).to.equal(true)
     expect(visitJson(nested.replace('}]', ']}'), () => {})).to.equal(false)

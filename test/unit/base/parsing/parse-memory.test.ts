@@ -21,7 +21,7 @@ describe('reserveToParse', () => {
     expect(memory.reservedBytes).to.equal(0)
   })
 
-  it('tells a lack of memory right now from a cost that can never fit', () => {
+  it('distinguishes a temporary lack of memory from a cost that can never fit', () => {
     const memory = Object.assign(fixedMemory(10e6), { freeBytes: 5e6 })
     const reserving = (bytes: number) => () => reserveToParse(memory, large, () => bytes)
     expect(reserving(6e6)).to.throw(ParseRejected).with.property('isTemporary', true)

@@ -5,7 +5,7 @@ import { quotingCost } from '../../../../src/base/parsing/text-cost.ts'
 import { readParts } from '../../../../src/plugins/kit/editing/multipart.ts'
 import { itHolds } from '../../../support/property.ts'
 
-describe('the cost of a text', () => {
+describe('the estimated memory cost of a text body', () => {
   itHolds('covers four copies of it as a JSON string', 10_000, (numRuns) =>
     fc.assert(
       fc.property(

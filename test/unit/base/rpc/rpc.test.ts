@@ -10,8 +10,8 @@ const refuseAll: RpcHandler = () => {
   throw new Error('nothing is asked here')
 }
 
-/** A clock whose delays end when the test says so. */
-function handClock(): Clock & { elapse(): void } {
+/** A clock whose delays end when the test triggers them. */
+function manualClock(): Clock & { elapse(): void } {
   const calls = new Set<() => void>()
   return {
     ...systemClock,
@@ -27,7 +27,7 @@ function handClock(): Clock & { elapse(): void } {
 
 function pair(handle: RpcHandler, options: Partial<RpcOptions> = {}) {
   const [a, b] = duplexPair()
-  const clock = handClock()
+  const clock = manualClock()
   const asking = new RpcConnection(a, { clock, handle: refuseAll, ...options })
   const answering = new RpcConnection(b, { clock, handle, ...options })
   return { asking, answering, clock, raw: a }

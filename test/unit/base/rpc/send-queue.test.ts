@@ -2,7 +2,7 @@ import { Writable } from 'node:stream'
 import { expect } from 'chai'
 import { SendQueue } from '../../../../src/base/rpc/send-queue.ts'
 
-/** A stream that takes one write at a time, when the test says so. */
+/** A stream that accepts one write at a time, when the test allows it. */
 function slowStream() {
   const written: string[] = []
   let take: (() => void) | undefined
@@ -37,7 +37,7 @@ describe('the send queue', () => {
     expect(written).to.deep.equal(['first, long', 'urgent 1', 'urgent 2', 'second, long', 'third, long'])
   })
 
-  it('accepts frames up to the limit of each lane, and again after sending some', async () => {
+  it('accepts frames up to the limit of each priority queue, and again after sending some', async () => {
     const { stream, written, takeAll } = slowStream()
     const outbox = new SendQueue(stream, 100)
     const sent = (urgent: boolean) => Array.from({ length: 5 }, () => outbox.send(Buffer.alloc(40), urgent))

@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { encodeFrame, FrameDecoder } from '../../../../src/base/rpc/wire.ts'
 
 describe('frames', () => {
-  it('arrive whole and in order, however the stream is split', () => {
+  it('arrive intact and in order, however the stream is split', () => {
     fc.assert(
       fc.property(fc.array(fc.jsonValue(), { maxLength: 8 }), fc.array(fc.nat(40)), (messages, cuts) => {
         const bytes = Buffer.concat(messages.map((message) => encodeFrame(message, 1 << 20)))

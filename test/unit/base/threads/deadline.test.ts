@@ -12,7 +12,7 @@ describe('a deadline', () => {
     }
   }
 
-  it('has passed until it is set, for all threads that share its buffer', () => {
+  it('counts as expired until it is set, for all threads that share its buffer', () => {
     const clock = new SleepyClock()
     clock.advance(1000)
     const buffer = deadlineBuffer()
@@ -29,7 +29,7 @@ describe('a deadline', () => {
     expect(reader.hasPassed()).to.equal(true)
   })
 
-  it('passes although the machine slept or its clock was set back', () => {
+  it('expires although the machine slept or its clock was set back', () => {
     const clock = new SleepyClock()
     const deadline = new Deadline(deadlineBuffer(), clock)
     deadline.set({ monotonic: 50, wall: 50 })

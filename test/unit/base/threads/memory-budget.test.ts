@@ -17,20 +17,20 @@ describe('the memory budget', () => {
     memory = new ScriptedMemory(clock)
   })
 
-  it('rejects nothing while it has room', () => {
+  it('rejects nothing while memory is available', () => {
     memory.enter('moderate')
     clock.advance(60_000)
     expect(memory.admits(10_000, 10_000)).to.equal(true)
   })
 
-  it('lets a burst use the reserve, and then admits only destinations with little', () => {
+  it('lets a burst use the reserve, and then admits only destinations that hold little memory', () => {
     memory.enter('high')
     expect(memory.admits(1000, 900)).to.equal(true)
     clock.advance(graceMs)
     expect([900, 100, 50].map((held) => memory.admits(1000, held))).to.deep.equal([false, false, true])
   })
 
-  it("rejects long-lived connections at once, and early enough to leave a writer's job its reserve", () => {
+  it('rejects long-lived connections at once, and early enough to keep the reserve for an admin write job', () => {
     memory.enter('moderate')
     const admittedAt = (usedMb: number) => {
       memory.next.usedBytes = usedMb * mb
@@ -44,12 +44,12 @@ describe('the memory budget', () => {
     expect(admittedAt(180), 'the reserve of a running job counts once').to.deep.equal([true, true])
   })
 
-  it('keeps a few requests for every destination when the reserve is gone', () => {
+  it('still admits a few requests for every destination when the reserve is used up', () => {
     memory.enter('critical')
     expect([4, 3].map((held) => memory.admits(1000, held))).to.deep.equal([false, true])
   })
 
-  it('rejects nothing if the traffic is too light to be the cause', () => {
+  it('rejects nothing if the traffic is too light to be the cause of the memory pressure', () => {
     memory.enter('critical')
     expect(memory.admits(63, 63)).to.equal(true)
   })
@@ -68,7 +68,7 @@ describe('the memory budget', () => {
     expect([40, 48].map((spikeMb) => memory.admitsSpike(1, spikeMb * mb))).to.deep.equal([true, false])
   })
 
-  it('collects at most once a second for sizes that a collection did not make room for', () => {
+  it('collects garbage at most once a second for sizes that the last collection did not make space for', () => {
     let collections = 0
     memory = new ScriptedMemory(clock, { collect: () => collections++ })
     memory.enter('high', 0)
@@ -87,7 +87,7 @@ describe('the memory budget', () => {
     expect(collectionsFor(30), 'a size that did fit, before more garbage came').to.equal(1)
   })
 
-  it('measures again before traffic can have used up the room', () => {
+  it('measures again before traffic can have used up the free memory', () => {
     memory.next.usedBytes = 220 * mb
     memory.check()
     expect(memory.pressure).to.equal(Pressure.none)
@@ -96,7 +96,7 @@ describe('the memory budget', () => {
     expect(memory.pressure).to.equal(Pressure.critical)
   })
 
-  it('has no pressure with 500 MB left in a large slice that other programs fill', () => {
+  it('has no pressure with 500 MB left in a large systemd slice that other programs fill', () => {
     Object.assign(memory.next, { limitBytes: 4096 * mb, usedBytes: 3596 * mb, ownBytes: 90 * mb })
     memory.measure()
     expect(memory.pressure).to.equal(Pressure.none)
@@ -111,7 +111,7 @@ describe('the memory budget', () => {
     expect([memory.thresholds.high / mb, memory.pressure]).to.deep.equal([196, Pressure.high])
   })
 
-  it('shrinks chunks as transfers crowd the room that is left', () => {
+  it('shrinks chunks as transfers use up the remaining memory', () => {
     const chunkKbOf = (transfers: number) => {
       memory.next.transfers = transfers
       memory.measure()
@@ -132,7 +132,7 @@ describe('the memory budget', () => {
       return sizesMb
     }
 
-    it('drops no records if a collection makes enough room', () => {
+    it('drops no records if a garbage collection frees enough memory', () => {
       const relieved = new ScriptedMemory(clock, {
         measure: () => memory.measure(),
         relieve() {
@@ -146,7 +146,7 @@ describe('the memory budget', () => {
       expect(sizesMb).to.deep.equal([16, 16])
     })
 
-    it('halves the long ones under moderate pressure, and leaves them their share when it is full', () => {
+    it('halves long backlogs under moderate pressure, and cuts them to their share when memory is full', () => {
       const memory = new ScriptedMemory(clock, { relieve: () => true })
       const sizesMb = backlogsOf(memory, [16, 1, 0])
       memory.enter('moderate')
@@ -171,7 +171,7 @@ describe('the memory budget', () => {
       return opened
     }
 
-    it('opens as many as the room allows, and more once those are no longer new', () => {
+    it('opens as many as the free memory allows, and more once those are no longer new', () => {
       expect(openAll()).to.have.length(220)
       clock.advance(sweepMs)
       expect(openAll()).to.have.length(8)
@@ -180,7 +180,7 @@ describe('the memory budget', () => {
       expect(rooms).to.equal(2)
     })
 
-    it('does not slow short connections, even without room', () => {
+    it('does not slow short connections, even without free memory', () => {
       memory.enter('critical')
       for (const connection of openAll()) pacer.remove(connection)
       expect(openAll()).to.have.length(8)
@@ -188,7 +188,7 @@ describe('the memory budget', () => {
   })
 })
 
-describe('the relief of garbage', () => {
+describe('garbage collection under memory pressure', () => {
   function start() {
     const clock = new ManualClock()
     const state = { heldMb: 20, transfers: 100, calls: [] as string[] }
@@ -213,14 +213,14 @@ describe('the relief of garbage', () => {
     return { clock, state, relief, relieve }
   }
 
-  it('does nothing while there is room, or while nothing changes', () => {
+  it('does nothing while memory is available, or while nothing changes', () => {
     const { clock, relieve } = start()
     expect([relieve(Pressure.none), relieve()]).to.deep.equal(['', 'collect,trim'])
     clock.advance(60_000)
     expect(relieve(Pressure.high)).to.equal('')
   })
 
-  it('drops caches and shrinks the heap for a job that runs short, and again after growth', () => {
+  it('drops caches and shrinks the heap for a job that runs low on memory, and again after growth', () => {
     const { clock, state, relief } = start()
     const steps = [
       [false, true, 150, false],
@@ -257,7 +257,7 @@ describe('the relief of garbage', () => {
     expect([relieve(), relieve(Pressure.high)]).to.deep.equal(['', 'collect,trim'])
   })
 
-  it('collects after many transfers have ended, and only trims after growth outside the heap', () => {
+  it('collects after many transfers have ended, and only trims the allocator after growth outside the heap', () => {
     const { clock, state, relieve } = start()
     relieve()
     clock.advance(1000)

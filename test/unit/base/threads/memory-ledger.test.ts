@@ -41,7 +41,7 @@ describe('the threads of a node', () => {
   const ended = () => killed.splice(0).map((pid) => (pid === pids.reader ? 'reader' : 'writer'))
 
   describe('with reservations', () => {
-    it('do not give the same room to two threads', () => {
+    it('do not give the same memory to two threads', () => {
       const reservation = main.reserve(100 * mb)
       expect(worker.reserve(100 * mb)).to.equal(undefined)
       expect(worker.pressure).to.equal(Pressure.high)
@@ -49,14 +49,14 @@ describe('the threads of a node', () => {
       expect(worker.reserve(100 * mb)).not.to.equal(undefined)
     })
 
-    it('leave room for the input that arrives on open transfers meanwhile', () => {
+    it('leave memory for the input that arrives on open transfers meanwhile', () => {
       use(100, {}, 40)
       expect(worker.reserve(135 * mb)).to.equal(undefined)
       use(100, {}, 1)
       expect(worker.reserve(135 * mb)).not.to.equal(undefined)
     })
 
-    it('collect garbage before they reject one', () => {
+    it('collect garbage before they reject a reservation', () => {
       use(200, {})
       garbageMb = 80
       expect(worker.reserve(100 * mb)).not.to.equal(undefined)
@@ -81,49 +81,49 @@ describe('the threads of a node', () => {
       expect(worker.reserve(2 ** 50)).not.to.equal(undefined)
     })
 
-    it('end a job to make room, but only if that is enough', () => {
+    it('kill a job to free memory, but only if that is enough', () => {
       use(100, { reader: 100 })
       expect([worker.reserve(145 * mb), ended()]).to.deep.equal([undefined, []])
       expect(worker.reserve(100 * mb)).not.to.equal(undefined)
       expect(ended()).to.deep.equal(['reader'])
     })
 
-    it("leave a writer's job its reserve", () => {
+    it('keep the memory reserve of an admin write job', () => {
       use(100, { writer: 40 })
       expect([worker.reserve(120 * mb), ended()]).to.deep.equal([undefined, []])
     })
   })
 
   describe('with jobs', () => {
-    it('give up what is optional, but reject no request because of a job', () => {
+    it('give up optional memory, but reject no request because of a job', () => {
       expect(use(100, { writer: 135 }, 500)).to.deep.equal([])
       expect(worker.pressure).to.equal(Pressure.moderate)
       expect(worker.admits(500, 500)).to.equal(true)
     })
 
-    it('end a job before a large body is processed', () => {
+    it('kill a job before a large body is processed', () => {
       use(100, { reader: 120 })
       expect([worker.admitsSpike(1, 10 * mb), ended()]).to.deep.equal([true, []])
       expect([worker.admitsSpike(1, 48 * mb), ended()]).to.deep.equal([true, ['reader']])
     })
 
-    it('end a job before the container is full, and only once', () => {
+    it('kill a job before the container is full, and only once', () => {
       expect(use(100, { writer: 145 })).to.deep.equal(['writer'])
       worker.measure()
       expect([ended(), main.ledger.hasEnded('writer')]).to.deep.equal([[], true])
     })
 
-    it("end a reader's job first, and a writer's only if that is not enough", () => {
+    it('kill a read job first, and a write job only if that is not enough', () => {
       expect(use(100, { reader: 50, writer: 100 })).to.deep.equal(['reader'])
       expect(use(150, { reader: 5, writer: 100 })).to.deep.equal(['reader', 'writer'])
     })
 
-    it('let a small job of a writer start after traffic has filled the budget', () => {
+    it('let a small write job start after traffic has filled the budget', () => {
       expect(use(202, { writer: 44 }, 500)).to.deep.equal([])
       expect(use(206, { writer: 44 }, 500)).to.deep.equal(['writer'])
     })
 
-    it("end jobs once requests are rejected, except a writer's that is within its reserve", () => {
+    it('kill jobs once requests are rejected, except a write job that is within its reserve', () => {
       use(100, {})
       expect(use(185, { reader: 5, writer: 50 }, 500)).to.deep.equal(['reader'])
       expect(worker.pressure).to.equal(Pressure.high)

@@ -12,7 +12,7 @@ interface Period {
 describe('the memory of a thread', () => {
   const quiet = {}
 
-  /** Returns what the heap was asked for in each period. A collection leaves `keptMb` of `usedMb`. */
+  /** Returns the heap operations in each period. A collection leaves `keptMb` of `usedMb`. */
   async function callsIn(periods: readonly Period[], usedMb = 40, keptMb = usedMb): Promise<string[]> {
     const clock = new ManualClock()
     let [cpuMs, open, mb, call] = [0, 0, usedMb, '']
@@ -42,32 +42,32 @@ describe('the memory of a thread', () => {
     return calls
   }
 
-  it('is given back once after the start, when the thread has been quiet', async () => {
+  it('is released once after startup, when the thread has been quiet', async () => {
     const calls = await callsIn([{ workMs: 3000 }, { workMs: 600 }, quiet, quiet])
     expect(calls).to.deep.equal(['', '', 'shrink', ''])
   })
 
-  it('is given back after a time of much work, and after a burst of bodies', async () => {
+  it('is released after a busy period, and after a burst of bodies', async () => {
     const calls = await callsIn([quiet, { workMs: 2000 }, quiet, quiet, { isNoted: true }, quiet])
     expect(calls).to.deep.equal(['shrink', '', 'shrink', '', 'shrink', ''])
   })
 
-  it('costs no collection while the traffic wavers around a low level', async () => {
+  it('causes no garbage collection while the traffic fluctuates around a low level', async () => {
     const calls = await callsIn([quiet, ...[700, 400, 900, 300].map((workMs) => ({ workMs }))])
     expect(calls).to.deep.equal(['shrink', '', '', '', ''])
   })
 
-  it('is given back when half of many connections have left, however slowly', async () => {
+  it('is released when half of many connections have closed, however slowly', async () => {
     const calls = await callsIn([0, 9000, 6000, 4400, 4000, 400, 0].map((connections) => ({ connections })))
     expect(calls).to.deep.equal(['shrink', '', '', 'shrink', '', 'shrink', ''])
   })
 
-  it('stops the thread only after a collection in steps has shown that a large heap was garbage', async () => {
+  it('gets a blocking collection only after an incremental one has shown that a large heap was garbage', async () => {
     const calls = await callsIn([quiet, { workMs: 900 }, quiet, quiet], 500, 30)
     expect(calls).to.deep.equal(['collect', '', 'shrink', ''])
   })
 
-  it('stays in a heap whose collection would stop the thread for long', async () => {
+  it('is not released if the collection would block the thread for long', async () => {
     expect(await callsIn([quiet, quiet, quiet], 500)).to.deep.equal(['collect', '', ''])
   })
 })

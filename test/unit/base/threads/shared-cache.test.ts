@@ -30,7 +30,7 @@ describe('SharedCache', () => {
     }
   })
 
-  it('changes the version of a name with each outdate, whichever names share its word', () => {
+  it('changes the version of a name on each invalidation, even if other names share its slot', () => {
     const cache = new SharedCache(sharedCacheBuffer(1000))
     const names = Array.from({ length: 150_000 }, (_, i) => `shop/orders/${i}`)
     const versions = names.map((name) => cache.versionOf(name))
@@ -54,7 +54,7 @@ describe('SharedCache', () => {
     expect([cache.get(a)?.length, cache.get(b)]).deep.equal([cache.bytesMax, undefined])
   })
 
-  it('drops one value or all, also those that were being made', () => {
+  it('drops one value or all, including values that were still being produced', () => {
     const cache = new SharedCache(sharedCacheBuffer(10_000))
     const { purges } = cache
     cache.set(a, bytes(1), purges)
@@ -69,7 +69,7 @@ describe('SharedCache', () => {
     expect(cache.get(b)?.length).equal(1)
   })
 
-  it('returns no value that a thread has written over which was overtaken by the others', () => {
+  it('returns no value whose bytes a lagging thread has overwritten', () => {
     const buffer = sharedCacheBuffer(10_000)
     const cache = new SharedCache(buffer)
     cache.set(a, bytes(100), cache.purges)
@@ -78,7 +78,7 @@ describe('SharedCache', () => {
     expect(cache.get(a)).equal(undefined)
   })
 
-  it('returns whole values while other threads write @slow', async () => {
+  it('returns intact values while other threads write @slow', async () => {
     const buffer = sharedCacheBuffer(200_000)
     const cache = new SharedCache(buffer)
     const url = new URL('../../../../src/base/threads/shared-cache.ts', import.meta.url).href

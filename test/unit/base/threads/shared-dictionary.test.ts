@@ -23,7 +23,7 @@ describe('a shared dictionary', () => {
     expect(dictionary.get('b')).to.equal(undefined)
   })
 
-  it('drops the oldest entries only when the living ones fill the memory @slow', () => {
+  it('drops the oldest entries only when the unexpired ones fill the memory @slow', () => {
     const dictionary = new SharedDictionary(sharedDictionaryBuffer(4096), systemClock)
     dictionary.update('first', staying('kept'))
     for (let n = 0; n < 2000; n++) dictionary.update(`key ${n % 20}`, staying(String(n)))
@@ -68,7 +68,7 @@ describe('a shared dictionary', () => {
       expect(countOf(dictionary, 'bans')).to.equal(1000)
     })
 
-    it('levels the groups that are furthest above their sizes', () => {
+    it('evicts first from the groups that are furthest above their sizes, until they are level', () => {
       const excess = new Map(Object.entries({ a: 100, b: 80, c: 10, d: -50 }))
       const due = [...planEviction(excess, 40)].filter(([, bytes]) => bytes > 0)
       expect(due).to.deep.equal([
@@ -77,7 +77,7 @@ describe('a shared dictionary', () => {
       ])
     })
 
-    it('refuses a safe write, keeps the old value, and has room again after a deletion', () => {
+    it('rejects a non-evicting write, keeps the old value, and has space again after a deletion', () => {
       const { dictionary, evicted } = open()
       let count = 0
       while (dictionary.updateSafely(`bans\0${count}`, value)) count++
@@ -91,7 +91,7 @@ describe('a shared dictionary', () => {
       expect(dictionary.updateSafely('bans\0new', value)).to.equal(true)
     })
 
-    it('takes the size of a group back from others for a safe write', () => {
+    it('evicts from other groups for a non-evicting write to a group that is within its size', () => {
       const { dictionary, fill } = open({ bans: 90_000 })
       fill('seen', 5000)
       for (let n = 0; n < 1000; n++) expect(dictionary.updateSafely(`bans\0${n}`, value)).to.equal(true)

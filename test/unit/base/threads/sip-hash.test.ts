@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { type Hash, sipHash } from '../../../../src/base/threads/sip-hash.ts'
 
-/** Key and texts from the paper's appendix: the bytes 0, 1, 2 …, two per code unit. */
+/** Key and inputs from the paper's appendix: the bytes 0, 1, 2 …, two per code unit. */
 const key = new Int32Array(Uint8Array.from({ length: 16 }, (_, i) => i).buffer)
 const textOf = (bytes: number) => Buffer.from(Array.from({ length: bytes }, (_, i) => i)).toString('utf16le')
 
@@ -50,7 +50,7 @@ describe('SipHash', () => {
       expect(longHashOf(textOf(Number(bytes)))).to.equal(hash)
   })
 
-  it('distinguishes texts that are invalid Unicode or end in zeros', () => {
+  it('distinguishes strings that are invalid Unicode or end in zeros', () => {
     const texts = [
       '',
       '\0',

@@ -6,7 +6,7 @@ import { heapUses } from '../../../bench/memory.ts'
 
 const roomy = { maxBytes: 1_000_000 }
 
-/** Fills as a flight that started at `position` would. */
+/** Fills the cache as a load that started at `position` would. */
 function put<T>(cache: Cache<T>, key: string, value: T | null, position: number): void {
   cache.fill(key, value, position, cache.minPositions.open(key, position))
 }
@@ -191,7 +191,7 @@ describe('Cache', () => {
     expect(cache.peek('filler:0')).to.equal(undefined)
   })
 
-  it('keeps the newest entries when it shrinks, and still tells a current load from an outdated one', () => {
+  it('keeps the newest entries when it shrinks, and still distinguishes a current load from a stale one', () => {
     const cache = new Cache<string>({ maxBytes: 100_000 })
     for (let n = 10; n < 60; n++) put(cache, `key:${n}`, 'x', 1)
     const [current, outdated] = [
@@ -259,7 +259,7 @@ describe('Cache', () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 50, maxLength: 300 }), (steps) => {
         const cache = new Cache<string>({ maxBytes })
-        /** When each key was used, or made. */
+        /** When each key was used, or created. */
         const used = new Map<string, number>()
         steps.forEach((step, now) => {
           const held = keys.filter((one) => cache.peek(one) ?? cache.peekStale(one))

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { MinPositions } from '../../../../src/catalog/cache/min-position.ts'
 
-describe('the floor of a load', () => {
+describe('the minimum log position that a cache load must reflect', () => {
   it('rises with the events for its key or its table, and never falls', () => {
     const floors = new MinPositions()
     const open = [floors.open('consumers:a', 5), floors.open('consumers:b', 5), floors.open('routes:a', 5)]

@@ -23,7 +23,7 @@ const sealed: StoredCopy = {
 }
 const clear = { ...sealed, keyId: undefined }
 
-describe('a sealed copy', () => {
+describe('an encrypted local copy', () => {
   let dir: string
   let path: string
   let folder: SqliteFolder
@@ -52,7 +52,7 @@ describe('a sealed copy', () => {
     return { ...database.prepare(text).get(...values) }
   }
 
-  it('has the released form', () => {
+  it('has the released format', () => {
     folder.commit('newest', sealed, [write])
     expect(query('select * from "rows keys"')).to.deep.equal({
       checksum: 3804687825,
@@ -64,7 +64,7 @@ describe('a sealed copy', () => {
     expect(query(`select state ->> 'keyId' as id from state`)).to.deep.equal({ id: '40ea3131233fbb1d' })
   })
 
-  it('leaves a copy without a key in the form of earlier versions', () => {
+  it('leaves a copy without a key in the format of earlier versions', () => {
     folder.commit('newest', clear, [write])
     const checksum = crc32(`1\n${image}\nkeys:s3cret`)
     expect(query('select * from "rows keys"')).to.deep.equal({
@@ -76,7 +76,7 @@ describe('a sealed copy', () => {
     expect(query('select state from state').state).to.not.include('keyId')
   })
 
-  it('finds and lists rows that no file shows, and none by a stored hash', async () => {
+  it('finds and lists rows although no file has their plaintext, and finds no row by its stored hash', async () => {
     folder.commit('newest', sealed, [write])
     expect(await diskShowsSecret()).to.equal(false)
     expect([find('keys:s3cret'), find('keys:other')]).to.deep.equal([[image], []])
@@ -84,7 +84,7 @@ describe('a sealed copy', () => {
     expect(folder.page('newest', 'keys', null, 10)).to.deep.equal([{ id: '1', image }])
   })
 
-  it('replaces a clear copy, which answers until then', async () => {
+  it('replaces an unencrypted copy, which serves lookups until then', async () => {
     folder.commit('newest', clear, [write])
     folder.beginSuccessor()
     folder.commit('newest', sealed, [write])
@@ -94,13 +94,13 @@ describe('a sealed copy', () => {
     expect([find('keys:s3cret'), await diskShowsSecret()]).to.deep.equal([[image], false])
   })
 
-  it('keeps its key for life', async () => {
+  it('never changes its key', async () => {
     folder.commit('newest', sealed, [])
     expect(() => folder.commit('newest', clear, [write], sealed)).to.throw('one key for life')
     expect(await diskShowsSecret()).to.equal(false)
   })
 
-  it('names its key while that is missing, and is whole when it comes', async () => {
+  it('reports its key while that is missing, and is intact when the key is added', async () => {
     folder.commit('newest', sealed, [write])
     folder.close()
     folder = new SqliteFolder(path)
@@ -114,7 +114,7 @@ describe('a sealed copy', () => {
     expect([folder.readState(), find('keys:s3cret')]).to.deep.equal([sealed, [image]])
   })
 
-  it('reports an image that does not open as damage, even if its checksum fits', () => {
+  it('reports a row that cannot be decrypted as damage, even if its checksum matches', () => {
     folder.commit('newest', sealed, [write])
     const stored = query('select image, key0 from "rows keys"')
     const cut = String(stored.image).slice(0, -4)

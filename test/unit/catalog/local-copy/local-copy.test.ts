@@ -1,4 +1,4 @@
-// The catalog with a copy in the real SQLite, beside a datastore whose answers the tests time.
+// The catalog with a copy in the real SQLite, and a datastore whose replies the tests release.
 
 import { existsSync } from 'node:fs'
 import {
@@ -169,7 +169,7 @@ describe('the local copy', () => {
     return node
   }
 
-  /** Starts a node whose fill waits for the answer to its first page of credentials. */
+  /** Starts a node whose fill waits for the reply with its first page of credentials. */
   async function fillingNode(options: Partial<LocalCopyOptions> = {}) {
     datastore.answers = undefined
     const node = makeNode(options)
@@ -188,7 +188,7 @@ describe('the local copy', () => {
     datastore.answers = () => undefined
   }
 
-  it('commits the same list of entities again while no table changes its state', async () => {
+  it('reuses the same list of entities in each commit while no table changes its state', async () => {
     const node = await filledNode()
     const before = disk.lastState
     node.write(create(credential, key(6)))
@@ -215,7 +215,7 @@ describe('the local copy', () => {
     }
 
     for (const notice of ['write', 'heartbeat'])
-      it(`fails at the next ${notice} after a backup is copied over it, and never reads that`, async () => {
+      it(`fails at the next ${notice} after a backup is copied over it, and never reads the backup`, async () => {
         const { copy, catalog, write, find, pass } = await nodeWithBackup()
         expect(await find('k2')).to.equal(2)
         await copyFile(join(folder, 'backup'), path())
@@ -231,7 +231,7 @@ describe('the local copy', () => {
       })
 
     for (const [loss, lose] of Object.entries(losses)) {
-      it(`stays correct after ${loss}, fails at the next heartbeat, and is built again`, async () => {
+      it(`stays correct after ${loss}, fails at the next heartbeat, and is rebuilt`, async () => {
         const { copy, write, find, pass } = await nodeWithBackup()
         const id = copy.completeId
         await lose()
@@ -262,7 +262,7 @@ describe('the local copy', () => {
     }
   })
 
-  describe('beside its successor', () => {
+  describe('while the next copy is being built', () => {
     const isSetAside = () => existsSync(`${folder}-set-aside`)
     const endFill = async () => {
       comeBack()
@@ -275,7 +275,7 @@ describe('the local copy', () => {
       await copy.stop()
     })
 
-    it('answers with the changes before, during and after its reading of the log', async () => {
+    it('serves lookups that include the changes before, during and after its read of the log', async () => {
       datastore.commit(remove(credential, key(1)))
       const { promise: answered, resolve: answer } = Promise.withResolvers<void>()
       const { log } = logOf(datastore)
@@ -295,7 +295,7 @@ describe('the local copy', () => {
       expect([compared, isSetAside()]).to.deep.equal([['same'], false])
     })
 
-    it('answers nothing after a restore, and names each difference but no later change', async () => {
+    it('serves no lookups after a database restore, and reports each difference but no later change', async () => {
       datastore.rewind(5, 'restored')
       const { find, write, compared } = await fillingNode()
       goAway()
@@ -306,7 +306,7 @@ describe('the local copy', () => {
       expect(isSetAside()).to.equal(true)
     })
 
-    it('answers nothing after a reset, which may have changed any row', async () => {
+    it('serves no lookups after a reset, which may have changed any row', async () => {
       const [event] = datastore.transaction(datastore.commit(remove(credential, key(1))))
       Object.assign(event ?? {}, { body: '{"entity":"log","operation":"reset","old":null,"new":null}' })
       const { find } = await fillingNode()
@@ -337,7 +337,7 @@ describe('the local copy', () => {
         Object.assign(event ?? {}, { body: JSON.stringify(change) })
       }
 
-      it('answers after an activation, but not for rows that have changed since', async () => {
+      it('serves lookups after an activation, but not for rows that have changed since', async () => {
         commitActivation()
         datastore.commit(remove(credential, key(2)))
         commitAs(key(7), sealedKey(7, 'k7'))
@@ -349,7 +349,7 @@ describe('the local copy', () => {
         for (const text of ['k2', 'k3', 'k7']) expect(await find(text), text).to.equal('unknown')
       })
 
-      it('takes no secret from behind an activation', async () => {
+      it('writes no plaintext secret from after an activation to disk', async () => {
         commitActivation()
         commitAs(key(7, 's3cret'), sealedKey(7, 's3cret'))
         const { write } = await fillingNode({ keyring })
@@ -360,7 +360,7 @@ describe('the local copy', () => {
           expect((await readFile(join(folder, name))).includes('s3cret'), name).to.equal(false)
       })
 
-      it('opens the events that it reads from the log, and stops at one that stays sealed', async () => {
+      it('decrypts the events that it reads from the log, and stops at one that it cannot decrypt', async () => {
         await (await filledNode({ keyring })).copy.stop()
         commitAs(key(7), sealedKey(7, 'k7'))
         const opening = await fillingNode({ keyring })
@@ -376,14 +376,14 @@ describe('the local copy', () => {
       })
     })
 
-    it('is not set aside for another history with the same rows', async () => {
+    it('is not kept as a backup for another history with the same rows', async () => {
       const rows = datastore.rowsAt(datastore.head.position, credential)
       datastore.rewind(0, 'imported')
       datastore.commit(...rows.map((row) => create(credential, { ...row, updated_at: 1 })))
       expect([(await filledNode()).compared, isSetAside()]).to.deep.equal([['other'], false])
     })
 
-    it('names the rows that no event has deleted, also if it could not follow the log', async () => {
+    it('reports missing rows that no event has deleted, even if it could not follow the log', async () => {
       datastore.commit(remove(credential, key(1)))
       datastore.hide(datastore.commit(remove(credential, key(2))))
       const { compared } = await filledNode({
@@ -392,12 +392,12 @@ describe('the local copy', () => {
       expect([compared, isSetAside()]).to.deep.equal([['same', 'create k2'], true])
     })
 
-    it('is set aside if the events that could explain a missing row are pruned', async () => {
+    it('is kept as a backup if the events that could explain a missing row are pruned', async () => {
       const { compared } = await filledNode(logOf(datastore, datastore.commit(remove(credential, key(1)))))
       expect([compared[0], isSetAside()]).to.deep.equal(['unknown', true])
     })
 
-    it('stays and answers if there is no room for both', async () => {
+    it('stays and serves lookups if the disk has no space for both copies', async () => {
       const { copy, find, write } = await fillingNode()
       disk.commitFails = new Error('disk is full')
       await endFill()
@@ -408,7 +408,7 @@ describe('the local copy', () => {
       expect(await readdir(folder)).to.not.include('next.db')
     })
 
-    it('stays if it cannot be set aside', async () => {
+    it('stays in place if it cannot be moved to a backup', async () => {
       const before = disk.file.readState()
       datastore.rewind(5, 'restored')
       await writeFile(`${folder}-set-aside`, '')
@@ -419,13 +419,13 @@ describe('the local copy', () => {
   })
 
   describe('in an outage', () => {
-    it('finds keys that were never used, and knows which do not exist', async () => {
+    it('finds keys that were never used, and reports absent keys as absent', async () => {
       const { find } = await filledNode()
       goAway()
       expect([await find('k1'), await find('k5'), await find('other')]).to.deep.equal([1, 5, null])
     })
 
-    it('has its answers read again once the datastore is back, if it was purged', async () => {
+    it('has its results reread from the datastore once that is back, if it was purged', async () => {
       const { catalog } = await filledNode()
       goAway()
       catalog.purgeAll()
@@ -435,7 +435,7 @@ describe('the local copy', () => {
       expect(await catalog.find(credential, byKey, ['k1'])).to.include({ isStale: false })
     })
 
-    it('comes after a replica that has the applied position, and before one that lags, if it was purged', async () => {
+    it('ranks below an up-to-date replica and above a lagging one, if it was purged', async () => {
       const { catalog, write, find } = await filledNode()
       datastore.isUnreachable = true
       datastore.hasReplica = true
@@ -451,13 +451,13 @@ describe('the local copy', () => {
       expect(await found).to.equal(null)
     })
 
-    it('answers a lookup whose connection breaks before the datastore is marked down', async () => {
+    it('serves a lookup whose connection breaks before the datastore is marked down', async () => {
       const { find } = await filledNode()
       datastore.answers = () => new DatastoreMarkedDown()
       expect(await find('k1')).to.equal(1)
     })
 
-    it('answers a lookup that the datastore leaves unanswered', async () => {
+    it('serves a lookup that the datastore leaves unanswered', async () => {
       const { find, pass } = await filledNode()
       datastore.answers = undefined
       const found = find('k1')
@@ -465,7 +465,7 @@ describe('the local copy', () => {
       expect(await found).to.equal(1)
     })
 
-    it('answers for a key whose entry is ahead of a log that can no longer be read', async () => {
+    it('serves a key whose entry is ahead of a log that can no longer be read', async () => {
       const { find, follower, pass } = await filledNode()
       follower.pulls = false
       datastore.commit(create(credential, key(6)))
@@ -477,7 +477,7 @@ describe('the local copy', () => {
       expect([await first, await second]).to.deep.equal([1, 1])
     })
 
-    it('answers a lookup that fails with any error', async () => {
+    it('serves a lookup that fails with any error', async () => {
       const { find } = await filledNode()
       datastore.answers = () => new Error('permission denied')
       expect(await find('k1')).to.equal(1)
@@ -495,7 +495,7 @@ describe('the local copy', () => {
       expect([await find('k2'), await find('k3')]).to.deep.equal([null, 3])
     })
 
-    it('answers from the old history until the node has loaded the new one, and no longer', async () => {
+    it('serves from the old history until the node has loaded the new one, and no longer', async () => {
       const { copy, find, follower } = await filledNode()
       goAway()
       datastore.rewind(0, 'restored')
@@ -509,7 +509,7 @@ describe('the local copy', () => {
   })
 
   describe('while it is filled', () => {
-    it('says unknown for an incomplete entity, and goes on where an outage stopped it', async () => {
+    it('returns unknown for an incomplete entity, and resumes where an outage stopped it', async () => {
       const { copy, find, pass } = await fillingNode()
       await datastore.questions.shift()?.answer()
       goAway()
@@ -524,7 +524,7 @@ describe('the local copy', () => {
       expect(copy.status).to.deep.equal({ state: 'complete', rows: 5, differences: 0 })
     })
 
-    it('goes on with the other tables if one does not answer', async () => {
+    it('continues with the other tables if the read of one hangs', async () => {
       datastore.answers = undefined
       const { copy, follower } = makeNode()
       await follower.load('start')
@@ -544,7 +544,7 @@ describe('the local copy', () => {
       expect(found).to.deep.equal([0, null, null, 2, 3])
     })
 
-    it('reads no further page until the disk has taken the last one', async () => {
+    it('reads no further page until the disk has stored the last one', async () => {
       const { copy } = await fillingNode()
       const endStall = disk.stall()
       await datastore.questions.shift()?.answer()
@@ -593,7 +593,7 @@ describe('the local copy', () => {
       })
     })
 
-    it('says unknown for an entity whose ids are numbers, and names it', async () => {
+    it('returns unknown for an entity whose ids are numbers, and reports that entity', async () => {
       datastore.commit(create(token, { ...rowOf(6, { value: 'v' }), id: 1000 }))
       const { copy, catalog, find } = await filledNode()
       catalog.addEntities([token])
@@ -603,7 +603,7 @@ describe('the local copy', () => {
       expect(copy.status).to.include({ state: 'failed', reason: 'the ids of tokens are not UUIDs' })
     })
 
-    it('raises the size of the transactions that are applied instead of loaded @slow', async () => {
+    it('raises the size limit for transactions that are applied instead of causing a reload @slow', async () => {
       datastore.commit(...Array.from({ length: 9300 }, (_, n) => create(credential, key(n + 6))))
       const { catalog } = await filledNode({ pageRows: 10_000 })
       expect(catalog.eventsMax()).to.be.above(3100).and.satisfy(Number.isInteger)
@@ -635,7 +635,7 @@ describe('the local copy', () => {
         expect(await Promise.all(ranges.map((range) => node.copy.verify(range)))).to.deep.equal([0, 0])
       })
 
-      it('takes later changes for no difference', async () => {
+      it('does not count later changes as differences', async () => {
         const node = await filledNode()
         const ranges = await readRanges(node)
         node.write(
@@ -663,7 +663,7 @@ describe('the local copy', () => {
       }
       for (const [kind, edit] of Object.entries(edits))
         for (const n of [1, 3, 4, 5])
-          it(`counts row ${n} once if it was ${kind} without an event, and stops answering with it`, async () => {
+          it(`counts row ${n} once if it was ${kind} without an event, and stops serving it`, async () => {
             const node = await filledNode()
             datastore.hide(datastore.commit(edit(n)))
             node.follower.apply()
@@ -674,7 +674,7 @@ describe('the local copy', () => {
           })
     })
 
-    it('answers without the datastore, and its answers are cached', async () => {
+    it('serves lookups without the datastore, and its results are cached', async () => {
       const { find, catalog } = await filledNode()
       datastore.answers = () => new Error('must not be asked')
       expect([await find('k1'), await find('other')]).to.deep.equal([1, null])
@@ -682,7 +682,7 @@ describe('the local copy', () => {
     })
 
     for (const cause of ['purgeAll', 'dropKey', 'verify'] as const) {
-      it(`is read again after ${cause}, and is not asked first until then`, async () => {
+      it(`is read again after ${cause}, and is not the first choice for lookups until then`, async () => {
         const { copy, catalog, follower, find, pass } = await filledNode()
         loseDeletion(1)
         loseDeletion(5)
@@ -770,7 +770,7 @@ describe('the local copy', () => {
       return copy.completeId
     }
 
-    it('loads the catalog without the datastore, and goes on following the log', async () => {
+    it('loads the catalog without the datastore, and keeps following the log', async () => {
       const id = await leaveCopy()
       goAway()
       const { copy, catalog, follower, find, write } = makeNode()
@@ -783,7 +783,7 @@ describe('the local copy', () => {
       expect(await copy.inspect()).to.deep.include({ id, stamp: datastore.head })
     })
 
-    it('refuses a copy that lacks an entity, or has other lookups', async () => {
+    it('rejects a copy that lacks an entity, or has other lookups', async () => {
       await leaveCopy()
       for (const entity of [token, { ...credential, lookups: [{ prefix: 'keys', by: ['id'] }] }]) {
         const { catalog, follower } = makeNode()
@@ -799,7 +799,7 @@ describe('the local copy', () => {
       'cut off': (path: string) => truncate(path, 9000),
     }
     for (const [name, damage] of Object.entries(damages)) {
-      it(`refuses a file that is ${name}, and replaces it after a load from the datastore`, async () => {
+      it(`rejects a file that is ${name}, and replaces it after a load from the datastore`, async () => {
         await leaveCopy()
         await damage(join(folder, 'rows.db'))
         expect(await makeNode().follower.loadFromCopy().catch(codeOf)).to.equal('copy-unusable')
@@ -807,7 +807,7 @@ describe('the local copy', () => {
       })
     }
 
-    it('creates no file by looking for one, and only files that others cannot read', async () => {
+    it('creates no file when it only checks for one, and creates only files that other users cannot read', async () => {
       expect([await makeNode().copy.inspect(), await readdir(folder)]).to.deep.equal([undefined, []])
       const { write } = await filledNode()
       write(remove(credential, key(1)))

@@ -1,4 +1,4 @@
-// Reader threads beside the writer's thread, on real files.
+// Reader threads alongside the writer's thread, on real files.
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
@@ -61,7 +61,7 @@ describe('the readers of the local copy', () => {
     await rm(folder, { recursive: true, force: true })
   })
 
-  it('answer each batch from one commit while the writer goes on @slow', async () => {
+  it('read each batch from one commit while the writer continues @slow', async () => {
     const ports = Array.from({ length: 5 }, connect)
     let isWriting = true
     const reading = ports.map(async (port) => {
@@ -99,7 +99,7 @@ describe('the readers of the local copy', () => {
     expect(Math.max(...sizes)).to.be.below(24 * 2 ** 20)
   })
 
-  it('end before the copy is replaced, and new ones read a sealed successor', async () => {
+  it('exit before the copy is replaced, and new readers read its encrypted replacement', async () => {
     const port = connect()
     await commit(2, [])
     await ask(port, 1)

@@ -32,7 +32,7 @@ const receipt: Receipt = {
   circumstances: { 'the version': '1', 'the plugin': 'x' },
 }
 
-describe('the conditions of a start from the copy', () => {
+describe('the check for a start from the local copy', () => {
   const { name, address } = receipt.registration
   const { circumstances } = receipt
   const same: StartingNode = { name, address, circumstances, mode: 'counted', rejectsStale: false }
@@ -44,7 +44,7 @@ describe('the conditions of a start from the copy', () => {
     )
   })
 
-  it('names what has changed, also with `always`', () => {
+  it('reports what has changed about the node, even in the mode `always`', () => {
     const obstacle = (change: Partial<StartingNode>) =>
       findStartBlocker(receipt, { ...same, mode: 'always', ...change }, 1000)
     expect(obstacle({ circumstances: { 'the version': '2' } })).to.match(/^the version has changed/)
@@ -59,7 +59,7 @@ describe('the conditions of a start from the copy', () => {
     ['was set back', 61_000, 999],
     ['has left', null, 1000],
   ] as const) {
-    it(`refuses with "${words}", except with \`always\``, () => {
+    it(`rejects the start with "${words}", except with \`always\``, () => {
       expect(findStartBlocker({ ...receipt, leaseEndsAt }, same, now)).to.include(words)
       expect(findStartBlocker({ ...receipt, leaseEndsAt }, { ...same, mode: 'always' }, now)).to.equal(
         undefined,
@@ -73,7 +73,7 @@ describe('ReceiptKeeper', () => {
   let keeper: ReceiptKeeper
   let copyId: string | undefined
   let position: number
-  /** The writes that the disk has not answered. */
+  /** The writes that the disk has not completed. */
   let writes: ({ receipt: Receipt | undefined } & PromiseWithResolvers<void>)[]
 
   beforeEach(() => {
@@ -96,7 +96,7 @@ describe('ReceiptKeeper', () => {
     keeper.adopt(receipt)
   })
 
-  /** Answers the running write, and returns its receipt. */
+  /** Completes the running write, and returns its receipt. */
   const flush = async (error?: Error) => {
     const [write, ...others] = writes.splice(0)
     expect([write !== undefined, others]).to.deep.equal([true, []])
@@ -129,7 +129,7 @@ describe('ReceiptKeeper', () => {
     expect(writes).to.deep.equal([])
   })
 
-  it('tells that no receipt names a new copy, until the first one is on the disk', async () => {
+  it('reports a new copy as lacking a receipt until its first receipt is on disk', async () => {
     copyId = 'second'
     keeper.update()
     expect(keeper.isCopyUnrecorded).to.equal(true)
@@ -138,7 +138,7 @@ describe('ReceiptKeeper', () => {
     expect(keeper.isCopyUnrecorded).to.equal(false)
   })
 
-  it('carries the lease over to a new registration, never extends it, and ends it in doubt', async () => {
+  it('carries the lease over to a new registration, never extends it, and drops it if the registration is uncertain', async () => {
     position = receipt.registration.life - 1
     const endsAfter = async (ms: number) => {
       keeper.carryOver(addMs(readClocks(clock), ms))
@@ -151,7 +151,7 @@ describe('ReceiptKeeper', () => {
     expect(await endsAfter(500)).to.equal(null)
   })
 
-  it('keeps a carried receipt while a new copy fills, and voids it before an acknowledgement', async () => {
+  it('keeps a carried-over receipt while a new copy fills, and invalidates it before an acknowledgement', async () => {
     keeper.carryOver(addMs(readClocks(clock), 500))
     const carried = await flush()
     copyId = undefined
@@ -186,7 +186,7 @@ describe('ReceiptKeeper', () => {
     expect(writes).to.deep.equal([])
   })
 
-  it('waits for nothing behind a void receipt, until the write of a real one has begun', async () => {
+  it('delays no acknowledgement while the receipt is invalidated, until the write of a valid one has begun', async () => {
     copyId = undefined
     keeper.update()
     expect(await flush()).to.equal(undefined)
@@ -206,7 +206,7 @@ describe('ReceiptKeeper', () => {
     expect(await covered).to.equal(false)
   })
 
-  it('voids a receipt that cannot be written, and acknowledges only once that has succeeded', async () => {
+  it('invalidates a receipt that cannot be written, and acknowledges only once that has succeeded', async () => {
     const covered = keeper.cover(7, 5000)
     await flush(new Error('full'))
     expect(await flush(new Error('read-only'))).to.equal(undefined)
@@ -227,7 +227,7 @@ describe('ReceiptKeeper', () => {
     expect(keeper.hasLease).to.equal(false)
   })
 
-  it('permits a leave only after the lease is gone from the disk, where no late heartbeat brings it back', async () => {
+  it('permits a leave only after the lease is removed from the disk, and no late heartbeat restores it', async () => {
     const departure = depart(async () => receipt.stamp)
     expect(await Promise.race([departure, nextTurn('waits')])).to.equal('waits')
     keeper.setLease(addMs(readClocks(clock), 60_000))
@@ -278,7 +278,7 @@ describe('ReceiptFile', () => {
     await rm(dir, { recursive: true })
   })
 
-  it('returns the last receipt, and none after the void one', async () => {
+  it('returns the last receipt, and none after it was invalidated', async () => {
     expect(await file.read()).to.deep.equal(receipt)
     await file.write(undefined)
     expect(await file.read()).to.equal(undefined)
@@ -301,14 +301,14 @@ describe('ReceiptFile', () => {
       sealing.stop()
     })
 
-    it('has the secret in the released form', async () => {
+    it('stores the secret in the released format', async () => {
       expect(await readFile(path, 'utf8'))
         .to.include('"secret":"$troop$1$40ea3131233fbb1d$_KWgHck6kB_9Lbm1FPz3mI8cOESE-JIfqZh97i67Ft1OvA"')
         .and.not.include('s3cret')
       expect(await readReceipt(path, seal.copyId, keyring)).to.deep.equal(withSecret)
     })
 
-    it('names the missing key, and survives being written back without it', async () => {
+    it('reports the missing key, and survives being written back without it', async () => {
       const unopened = (await file.read()) as Receipt
       const applicant = { ...registration, circumstances: {}, mode: 'always', refusesStale: false } as const
       expect(findStartBlocker(unopened, applicant, 0)).to.include('sealed with the key 40ea3131233fbb1d')
@@ -317,17 +317,17 @@ describe('ReceiptFile', () => {
     })
   })
 
-  it('takes a torn receipt as void', async () => {
+  it('treats a partly written receipt as invalid', async () => {
     await writeFile(path, (await readFile(path, 'utf8')).replace('"position":7', '"position":6'))
     expect(await file.read()).to.equal(undefined)
   })
 
-  it('takes a receipt as void if an older version has deleted the seal', async () => {
+  it('treats a receipt as invalid if an older version has deleted the copy id that validates it', async () => {
     seal.copyId = undefined
     expect(await file.read()).to.equal(undefined)
   })
 
-  it('breaks the seal if the file cannot be deleted', async () => {
+  it('clears the copy id that validates the receipt if the file cannot be deleted', async () => {
     await new ReceiptFile(dir, seal, new Keyring([])).write(undefined)
     expect(seal.copyId).to.equal(undefined)
   })

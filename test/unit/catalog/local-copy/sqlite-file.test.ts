@@ -25,21 +25,21 @@ const rowsByKey = Map.groupBy(rows, ({ key }) => key)
 const pageBytes = 4096
 const sectorBytes = 512
 
-/** The parts of a file that disks and file systems spoil. */
-function* damagesOf(whole: Buffer): Generator<readonly [name: string, bytes: Buffer]> {
+/** Yields copies of a file with the kinds of corruption that disks and file systems cause. */
+function* damagesOf(intact: Buffer): Generator<readonly [name: string, bytes: Buffer]> {
   const changed = (byte: number, from: number, count: number) =>
-    Buffer.from(whole).fill(byte, from, from + count)
-  for (let at = pageBytes; at < whole.length; at += sectorBytes) {
+    Buffer.from(intact).fill(byte, from, from + count)
+  for (let at = pageBytes; at < intact.length; at += sectorBytes) {
     yield [`zeros at ${at}`, changed(0, at, sectorBytes)]
     yield [`letters at ${at + 400}`, changed(0x7a, at + 400, 4)]
-    if (at >= whole.length - 2 * pageBytes) yield [`end at ${at}`, whole.subarray(0, at)]
+    if (at >= intact.length - 2 * pageBytes) yield [`end at ${at}`, intact.subarray(0, at)]
   }
 }
 
 describe('SQLite file of the local copy', () => {
   let folder: string
   let path: string
-  let whole: Buffer
+  let intact: Buffer
 
   before(() => {
     folder = mkdtempSync(join(tmpdir(), 'troop-copy-'))
@@ -48,7 +48,7 @@ describe('SQLite file of the local copy', () => {
     const writes = rows.map(({ id, image, key }) => ({ entity: 'keys', id, row: { image, keys: [key] } }))
     file.commit(state, writes)
     file.close()
-    whole = readFileSync(path)
+    intact = readFileSync(path)
   })
   after(() => rmSync(folder, { recursive: true }))
 
@@ -65,7 +65,7 @@ describe('SQLite file of the local copy', () => {
    * as damages during a run.
    */
   const expectNoWrongAnswer = (isRight: (file: SqliteFile) => boolean) => {
-    const results = [...damagesOf(whole)].map(([name, bytes]) => {
+    const results = [...damagesOf(intact)].map(([name, bytes]) => {
       const file = new SqliteFile(path)
       file.clear()
       writeFileSync(path, bytes)
@@ -103,7 +103,7 @@ describe('SQLite file of the local copy', () => {
     })
   })
 
-  it('writes only the page with the stamp for a commit that leaves many entities as they are', () => {
+  it('writes only the page with the log position for a commit that leaves many entities as they are', () => {
     const columns = Array.from({ length: 2000 }, (_, i) => `column ${i}`)
     const entities = state.entities.map((entity) => ({ ...entity, columns }))
     const file = new SqliteFile(join(folder, 'wide.db'))
@@ -118,8 +118,8 @@ describe('SQLite file of the local copy', () => {
 
   /** Returns the file after its last page has lost a row. */
   const withLostRow = () => {
-    const pageStart = whole.length - pageBytes
-    const bytes = Buffer.from(whole)
+    const pageStart = intact.length - pageBytes
+    const bytes = Buffer.from(intact)
     // The header of a page counts its rows.
     bytes.writeUInt16BE(bytes.readUInt16BE(pageStart + 3) - 1, pageStart + 3)
     const file = new SqliteFile(path)
@@ -132,7 +132,7 @@ describe('SQLite file of the local copy', () => {
     expect(() => withLostRow().readState()).to.throw(/corrupted/)
   })
 
-  it('checks only the named tables, until a later call names none', () => {
+  it('checks only the requested tables, and all tables if a later call passes no list', () => {
     const file = withLostRow()
     const [keys] = state.entities
     const both = { ...state, entities: [keys, { ...keys, name: 'routes' }] } as StoredCopy

@@ -3,7 +3,7 @@ import { compareCopies } from '../../../../src/cli/cluster/copy-results.ts'
 import { ControlUnknown } from '../../../../src/node/control/errors.ts'
 import { type CopyStep, notCompared } from '../../../../src/reports/copy-comparison.ts'
 
-describe('the verdicts about local copies', () => {
+describe('the results of verifying local copies', () => {
   const right = { rows: 10, wrong: {} }
   const wrong = { rows: 10, wrong: { keys: 2 } }
 
@@ -31,7 +31,7 @@ describe('the verdicts about local copies', () => {
     expect([verdictOf('a'), progress]).to.deep.equal([{ rows: 30, wrong: { keys: 4 } }, [10, 20, 30]])
   })
 
-  it('name the tables with differences beside a later error', async () => {
+  it('list the tables with differences even after a later error', async () => {
     for (const failure of [{ a: { error: 'silent' } }, new Error('silent')]) {
       const { verdictOf } = await run({ a: wrong }, failure)
       expect(verdictOf('a'))
@@ -40,7 +40,7 @@ describe('the verdicts about local copies', () => {
     }
   })
 
-  it('count no copy as compared that has missed a step, and keep its differences', async () => {
+  it('do not count a copy as compared if it has missed a step, but keep its differences', async () => {
     const { verdictOf, skipped } = await run(
       { rebuilt: wrong, silent: right, away: right },
       { rebuilt: notCompared('it is being rebuilt'), silent: { error: 'silent' }, late: right },

@@ -20,7 +20,7 @@ function member(name: string, given: Partial<MemberPosition> = {}): MemberPositi
 const paint = (_: unknown, text: string) => text
 
 describe('the member list', () => {
-  it('begins with name, address and status as in 0.8, and marks unknown values', () => {
+  it('begins with name, address and status as in Kong 0.8, and marks unknown values', () => {
     const unknown = { applied: null, lag: null, silentMs: null, status: 'failed' }
     const lines = memberLines([member('gw-1'), member('gw-22', unknown)])
     expect(lines).to.deep.equal([
@@ -29,21 +29,21 @@ describe('the member list', () => {
     ])
   })
 
-  it('does not count a node on a longer history than the log among those that agree', () => {
+  it('does not count a node as in sync if it is ahead of the log', () => {
     const members = [member('gw-1'), member('gw-2', { applied: 40, lag: null })]
     expect(agreementOf(members).summary).to.equal(
       '1 of 2 nodes agree. gw-2 has changes that are missing from the database.',
     )
   })
 
-  it('names a node on a longer history also while no other node has every change', () => {
+  it('reports a node that is ahead of the log, even while no other node has every change', () => {
     const members = [member('gw-1', { applied: 10, lag: 2 }), member('gw-2', { applied: 40, lag: null })]
     expect(agreementOf(members).summary).to.equal(
       '0 of 2 nodes agree. gw-1 is missing 2 changes, gw-2 has changes that are missing from the database.',
     )
   })
 
-  it('names a zone in the place of its nodes, only if all of them have failed', () => {
+  it('lists a zone instead of its nodes only if all of them have failed', () => {
     const failed = (name: string, zone: string) => member(name, { zone, status: 'failed' })
     const lost = [failed('gw-2', 'ams'), failed('gw-3', 'fra'), failed('gw-4', 'fra')]
     const members = [
@@ -87,7 +87,7 @@ describe('the member list', () => {
     )
   })
 
-  it('tells a terminal who has failed, and what to do', () => {
+  it('shows on a terminal which nodes have failed, and what to do', () => {
     const name = (host: string, last: number) => `${host}_192.0.2.${last}:7946_0a1b`
     const own = (last: number, more: Partial<MemberPosition> = {}) => ({
       address: `192.0.2.${last}:7946`,

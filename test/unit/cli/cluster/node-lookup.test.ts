@@ -37,7 +37,7 @@ describe('the lookup of nodes', () => {
       expect(findNodes(all, text)).to.deep.equal(expected)
     })
 
-  it('takes each short name that a list shows, also if the host has an underscore', () => {
+  it('accepts each short name that a list shows, even if the host has an underscore', () => {
     const twins = [node('our_gw', '10.0.0.2:1', '2a'), node('our_gw', '10.0.0.2:2', '2b')]
     const listed = [node('my_gw', '10.0.0.1:7946', '1a'), ...twins]
     const names = [...shortNames(listed).values()]
@@ -45,7 +45,7 @@ describe('the lookup of nodes', () => {
     expect(names.flatMap((name) => findNodes(listed, name))).to.deep.equal(listed)
   })
 
-  it('finds an IPv6 address in any spelling, and takes no part of it for a port', () => {
+  it('finds an IPv6 address in any spelling, and does not mistake a part of it for a port', () => {
     const meshed = node('gw6', '[fd00::1]:7946', '6a')
     const edge = { name: 'edge6_data-plane_6b', address: 'fd00::1:2', status: 'failed' }
     for (const text of ['fd00::1', '[fd00::1]', '[fd00::1]:7946', 'FD00:0:0:0:0:0:0:1'])
@@ -53,7 +53,7 @@ describe('the lookup of nodes', () => {
     expect(findNodes([meshed, edge], 'fd00::1:2')).to.deep.equal([edge])
   })
 
-  it('takes the beginning of a host from a person, unless a host is called so', () => {
+  it('matches a host name by its prefix, unless a host has exactly that name', () => {
     expect(findNames(all, 'gw1')).to.deep.equal([nodes.ten.name])
     expect(findNames(all, 'gw')).to.deep.equal([nodes.ten.name, nodes.lost.name, nodes.successor.name])
     const one = node('gw1', '10.0.0.1:7946', '1a')

@@ -67,8 +67,8 @@ describe('the reachability of nodes', () => {
   })
 })
 
-describe('the sentences about broken links', () => {
-  it('name a node that nobody reaches once, by the short names', () => {
+describe('the messages about broken links', () => {
+  it('mention a node that nobody reaches only once, and use short node names', () => {
     const names = new Map(['a', 'b', 'c'].map((host) => [`${host}_long`, host]))
     const broken = ['a_long', 'b_long'].flatMap((name) => [
       { from: name, to: 'c_long', why: 'no connection to it' },

@@ -23,7 +23,7 @@ describe('the watch of a change', () => {
     return { since: 0, unanswered: [], data: [node] }
   }
 
-  it('names the change by its digest, and advises no undo of its position if the change is lost', async () => {
+  it('identifies the change by its digest, and does not suggest undoing its position if the change is lost', async () => {
     const stamp = { position: 7, digest: 'a'.repeat(64) }
     const lost = undoRejectionReport([errorOf({ code: 'change-lost', message: 'the log no longer has it' })])
     let readings = 0

@@ -21,7 +21,7 @@ describe('the plan of an older node', () => {
     return maskForOlderNodes([change], headers, { show_secrets, environment: { A: 'a-variable' } })[0]?.fields
   }
 
-  it('has its texts of plugins and variables masked by the command', () => {
+  it('has the strings of its plugins and variables masked by the command', () => {
     expect(fieldsFrom('0.7.0')).to.deep.equal({
       ...fields,
       'config.add.headers': { old: ['******'], new: ['******'] },

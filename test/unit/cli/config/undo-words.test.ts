@@ -9,7 +9,7 @@ import {
 
 const unset: UndoFilters = { since: undefined, until: undefined, by: undefined, tags: undefined }
 
-describe('the words of troop undo', () => {
+describe('the arguments and messages of troop undo', () => {
   it('keep the filters in the command that repeats an undo', () => {
     const filters = { ...unset, by: 'deck ci', tags: 'a,b' }
     expect(formatUndoSelection(parseUndoSelection('3..9', undefined, filters))).to.equal(
@@ -20,7 +20,7 @@ describe('the words of troop undo', () => {
     ).to.equal("--since 2 --until 9 --by 'deck ci' --tags 'a,b'")
   })
 
-  it('are refused if they could choose more than was meant', () => {
+  it('are rejected if they could select more changes than intended', () => {
     for (const [change, name, filters] of [
       [undefined, undefined, {}],
       [undefined, undefined, { by: 'deck' }],
@@ -36,7 +36,7 @@ describe('the words of troop undo', () => {
       ).to.throw(/./)
   })
 
-  it('name each author of a long range', () => {
+  it('list each author of a long range', () => {
     const at = new Date(0).toISOString()
     const undoes = Array.from({ length: 12 }, (_, position) => ({
       position,

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { undoRejectionReport } from '../../../../src/admin/declarative/configuration.ts'
 import { type WatchReport, watchLines } from '../../../../src/cli/config/watch-report.ts'
 
-describe('the outcome of a watch in words', () => {
+describe('the printed outcome of --watch', () => {
   const route = { id: '5b1c', name: 'orders', action: null }
   const linesOf = (report: Partial<WatchReport>) =>
     watchLines(
@@ -22,7 +22,7 @@ describe('the outcome of a watch in words', () => {
     ).flat(2)
   const figures = '3 requests, 0 % errors, 33.3 % refusals; before 1000 requests, 5 % errors, 0 % refusals.'
 
-  it('names the nodes and routes that a good result does not cover', () => {
+  it('lists the nodes and routes that a good result does not cover', () => {
     expect(linesOf({ unjudged: [route], unanswered: ['gw-2_192.0.2.2:7946_0a1b'] })).to.deep.equal([
       'warn',
       'The figures exclude gw-2_192.0.2.2:7946, which did not respond.',
@@ -33,7 +33,7 @@ describe('the outcome of a watch in words', () => {
     ])
   })
 
-  it('says that the change stays if there were too few requests, or no figures', () => {
+  it('reports that the change stays if there were too few requests, or no statistics', () => {
     const stays = 'The change stays. To take it back: troop undo 7'
     expect(linesOf({ outcome: 'too-few' })).to.include.members([
       `Too few requests to judge in 60 s: ${figures}`,
@@ -46,7 +46,7 @@ describe('the outcome of a watch in words', () => {
     ])
   })
 
-  it('says how one caller reaches both variants if a canary had too few requests', () => {
+  it('explains how one caller reaches both variants if a canary had too few requests', () => {
     const textOf = (quiet: WatchReport['unjudged']) => linesOf({ outcome: 'too-few', unjudged: quiet }).join()
     expect(textOf([{ ...route, canary: 'only' }]))
       .to.include('hash: none')
@@ -56,7 +56,7 @@ describe('the outcome of a watch in words', () => {
       .and.not.include('hash')
   })
 
-  it('gives the figures and the reason if a later change is in the way of the undo', () => {
+  it('gives the statistics and the reason if a later change blocks the undo', () => {
     const [before, after] = [
       { count: 50, requests: 1000 },
       { count: 20, requests: 20 },

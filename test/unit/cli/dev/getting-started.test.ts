@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { type DevCluster, gettingStartedPages } from '../../../../src/cli/dev/getting-started.ts'
 import { workingDirAt } from '../../../../src/node/host/working-dir.ts'
 
-/** Ports have five digits, as they do where the usual ones are taken. */
+/** Ports have five digits, as they do where the default ones are taken. */
 function pagesOf(count: number, given: Partial<DevCluster> = {}) {
   const nodes = Array.from({ length: count }, (_, i) => ({
     number: i + 1,
@@ -31,7 +31,7 @@ describe('examples for a local cluster', () => {
     expect(first.filter((line) => line.startsWith('  # '))).to.have.length(3)
   })
 
-  it('names the ports for HTTPS, as far as they fit', () => {
+  it('lists the ports for HTTPS, as far as they fit', () => {
     expect(introduce(1)).to.include('HTTPS on port 48403.')
     expect(introduce(3)).to.include('HTTPS on ports 48403, 48413, 48423.')
     expect(introduce(9)).to.include('HTTPS on ports 48403, 48413, 48423, 48433, 48443 …')
@@ -55,7 +55,7 @@ describe('examples for a local cluster', () => {
     expect(introduce(5)).to.match(/kill -9 \$\(cat ~\/\.troop\/dev\/node-5\/troop\.pid\)$/m)
   })
 
-  it('names the directory in which the commands work', () => {
+  it('shows the directory in which the commands work', () => {
     expect(introduce(1)).to.match(/^More to try:$/m)
     const text = introduce(1, checkout)
     expect(text).to.match(/^More to try, after: cd '\/src\/my troop'$/m)
@@ -70,7 +70,7 @@ describe('examples for a local cluster', () => {
     expect(again.slice(1)).to.deep.equal(comments(introduce(3)).slice(0, -1))
   })
 
-  it('creates nothing that README creates, so that both work after each other', () => {
+  it('creates nothing that README creates, so that both can be run one after the other', () => {
     const made = (text: string) =>
       [...text.matchAll(/-d '?((?:user)?name|paths\[\]|key)=(\S+?)'? /g)].map(([all]) => all)
     const readme = readFileSync('README.md', 'utf8')
@@ -80,7 +80,7 @@ describe('examples for a local cluster', () => {
     ])
   })
 
-  it('mentions keys only with a keyboard, and otherwise the file with the rest', () => {
+  it('mentions keyboard shortcuts only if there is a keyboard, and otherwise the file with the other examples', () => {
     expect(introduce(3)).to.include('press r').and.include('Press m').and.not.include('more.txt')
     expect(introduce(3, { hasKeys: false }))
       .to.include('~/.troop/dev/more.txt')

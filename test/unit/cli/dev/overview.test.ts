@@ -3,10 +3,10 @@ import { type ObservedNode, Overview } from '../../../../src/cli/dev/overview.ts
 import type { MemberPosition } from '../../../../src/reports/node-reports.ts'
 
 describe('status of a local cluster', () => {
-  /** What all that run say of the members. */
+  /** The member list that all running nodes report. */
   let members: MemberPosition[]
   let asked: number[]
-  /** The numbers of those that can't answer. */
+  /** The numbers of the nodes that do not respond. */
   let failing: number[]
 
   beforeEach(() => {
@@ -33,7 +33,7 @@ describe('status of a local cluster', () => {
   })
   const look = (overview: Overview) => overview.poll(new AbortController().signal)
 
-  it('asks the first node that responds, and the same one next time', async () => {
+  it('queries the first node that responds, and the same one next time', async () => {
     const overview = new Overview([nodeOf(1, 'a'), nodeOf(2, 'b')])
     const seen = (await look(overview)).map(({ number, pid, status }) => ({ number, pid, status }))
     expect(seen).to.deep.equal([
@@ -55,7 +55,7 @@ describe('status of a local cluster', () => {
     const changes = async () =>
       (await look(overview)).map(({ change }) => change && `${change.path} ${change.tookMs}`)
     members = [member('a', 5, { push: 3 }), member('b', 5, {})]
-    // What was before it looked is not its to tell.
+    // Changes from before the first poll are not shown.
     expect(await changes()).to.deep.equal([undefined, undefined])
     members = [member('a', 6, { push: 3, notify: 9 }), member('b', 5)]
     expect(await changes()).to.deep.equal(['notify 9', undefined])

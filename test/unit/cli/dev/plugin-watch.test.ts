@@ -34,7 +34,7 @@ describe('PluginWatch', () => {
   })
   afterEach(() => watch.stop())
 
-  /** Lets what is under way come to its end. */
+  /** Waits until pending work has finished. */
   const settled = () => new Promise((resolve) => setImmediate(resolve))
   const save = async (version: string, folder = '/plugins') => {
     versions = { './mine.ts': version }

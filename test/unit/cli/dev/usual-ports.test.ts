@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { defaultPorts } from '../../../../src/cli/dev/default-ports.ts'
 
 describe('ports of a local cluster', () => {
-  it('gives three nodes the ports that the manual names', () => {
+  it('gives three nodes the ports that the manual mentions', () => {
     const of = (variable: string) => [1, 2, 3].map((number) => defaultPorts(number, 'traditional')[variable])
     expect(of('TROOP_PROXY_LISTEN')).to.deep.equal([8000, 8010, 8020])
     expect(of('TROOP_PROXY_LISTEN_SSL')).to.deep.equal([8443, 8453, 8463])

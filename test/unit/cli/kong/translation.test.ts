@@ -9,14 +9,14 @@ async function translated(line: string, { isDaemon = true, isRunning = false, ca
 
 const wordsOf = ({ words }: Translation) => words.join(' ')
 
-function refusalOf(line: string): Promise<string> {
+function rejectionOf(line: string): Promise<string> {
   return translated(line).then(
     () => 'not refused',
     ({ message }) => message,
   )
 }
 
-describe('the commands of kong', () => {
+describe('the `kong` compatibility commands', () => {
   const equals = {
     'docker-start': 'start --foreground',
     'start -v -c /kong.conf --run-migrations --lock-timeout 5': 'start',
@@ -48,9 +48,9 @@ describe('the commands of kong', () => {
     expect(wordsOf(await translated('restart', { isDaemon, isRunning: true }))).to.equal('restart')
   })
 
-  it('wait before a quit, as the hook of a pod asks', async () => {
+  it("wait before a quit, as a pod's preStop hook requests", async () => {
     expect(await translated('quit --wait=15')).to.deep.equal({ words: ['quit'], delayMs: 15_000 })
-    expect(await refusalOf('quit -w soon')).to.include('expected a number of seconds')
+    expect(await rejectionOf('quit -w soon')).to.include('expected a number of seconds')
   })
 
   it('do not reset the datastore for bootstrap --force', async () => {
@@ -59,9 +59,9 @@ describe('the commands of kong', () => {
     expect(translation.warning).to.include('does not delete data')
   })
 
-  it('reset only with a yes of their own, or after a question at a terminal', async () => {
+  it('reset the datastore only with their own yes flag, or after a prompt on a terminal', async () => {
     for (const rest of ['', ' -f', ' && kong migrations bootstrap -y'])
-      expect(await refusalOf(`migrations reset${rest}`)).to.include('nothing was reset')
+      expect(await rejectionOf(`migrations reset${rest}`)).to.include('nothing was reset')
     expect(wordsOf(await translated('migrations reset', { canPrompt: true }))).to.equal('migrations reset')
   })
 
@@ -70,12 +70,12 @@ describe('the commands of kong', () => {
     expect(wordsOf(await translated(line))).to.equal('migrations up --unattended')
   })
 
-  it('refuse a template of nginx, and commands and flags without an equal', async () => {
-    expect(await refusalOf('docker-start --nginx-conf own.template')).to.include('may restrict access')
-    expect(await refusalOf('vault get')).to.equal('Troop has no equivalent of "kong vault"')
-    expect(await refusalOf('constructor')).to.include('no equivalent')
-    expect(await refusalOf('start --fast')).to.equal("Unknown option '--fast'")
-    expect(await refusalOf('config parse')).to.include('requires a file name')
+  it('reject an nginx template, and commands and flags that have no equivalent', async () => {
+    expect(await rejectionOf('docker-start --nginx-conf own.template')).to.include('may restrict access')
+    expect(await rejectionOf('vault get')).to.equal('Troop has no equivalent of "kong vault"')
+    expect(await rejectionOf('constructor')).to.include('no equivalent')
+    expect(await rejectionOf('start --fast')).to.equal("Unknown option '--fast'")
+    expect(await rejectionOf('config parse')).to.include('requires a file name')
   })
 
   it('pass kong.conf and the prefix on as variables', () => {

@@ -19,7 +19,7 @@ describe('propagation times', () => {
     expect(propagation.lastMs, 'the clock is not known yet').to.deep.equal({})
     const sentAt = readClocks(clock)
     clock.advance(20)
-    // When this machine's clock showed 10, most likely.
+    // Most likely, this was when this machine's clock showed 10.
     propagation.setDatabaseTime(5_010, sentAt)
     clock.advance(5)
     propagation.record([event(5_000)], 'push')
@@ -30,7 +30,7 @@ describe('propagation times', () => {
     expect(push.counts[push.bounds.indexOf(50)]).to.equal(1)
   })
 
-  it("keep the estimate of the database's clock after a slow answer, but not after the clock was set", () => {
+  it("keep the estimate of the database's clock after a slow reply, but not after the clock was set", () => {
     const clock = new ManualClock()
     const propagation = new DeliveryTimes(clock)
     const measure = (offsetMs: number, answerMs: number) => {

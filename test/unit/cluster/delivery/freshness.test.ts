@@ -7,7 +7,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const at = (position: number, history = 'a'): Stamp => ({ position, digest: history.repeat(64) })
 
-describe('freshness', () => {
+describe('the freshness of a node (when it last confirmed that it has all changes)', () => {
   const make = (position = 5) => {
     const clock = new ManualClock()
     clock.advance(1000)
@@ -27,7 +27,7 @@ describe('freshness', () => {
     return { clock, deadline, freshness, apply, now: () => readClocks(clock) }
   }
 
-  it('counts from the time when the read was sent, not from its answer', () => {
+  it('counts from the time when the read was sent, not from its result', () => {
     const { clock, freshness, deadline, now } = make()
     expect(freshness.ageMs).to.equal(undefined)
     expect(deadline.hasPassed()).to.equal(true)
@@ -62,7 +62,7 @@ describe('freshness', () => {
     expect(freshness.ageMs).to.equal(undefined)
   })
 
-  it('keeps the newest proof when an older one arrives', () => {
+  it('keeps the newest confirmation when an older one arrives', () => {
     const { clock, freshness, now } = make()
     freshness.record(at(5), now())
     freshness.record(at(5), addMs(now(), -50))
@@ -70,7 +70,7 @@ describe('freshness', () => {
     expect(freshness.ageMs).to.equal(10)
   })
 
-  it('clears the deadline after the registration ended, until it is held again', () => {
+  it("counts as stale after the node's registration has ended, until it has a lease again", () => {
     const { freshness, deadline, now } = make()
     freshness.record(at(5), now())
     expect(deadline.hasPassed()).to.equal(false)
@@ -82,7 +82,7 @@ describe('freshness', () => {
     expect(deadline.hasPassed()).to.equal(false)
   })
 
-  it('is cleared with its history', () => {
+  it('is reset when the log history changes', () => {
     const { freshness, deadline, apply, now } = make()
     freshness.record(at(5), now())
     freshness.record(at(6), now())

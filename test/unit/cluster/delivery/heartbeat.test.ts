@@ -90,7 +90,7 @@ describe('the heartbeat', () => {
     expect(acts).to.deep.equal(['beat a 5 9', 'beat a 5 9'])
   })
 
-  it('restores a deleted row in its generation', async () => {
+  it('restores a deleted row with the same generation', async () => {
     const { acts, heartbeat } = make(['gone'])
     await heartbeat.head()
     expect(acts).to.deep.equal(['beat a 5 9', 'restore 5'])
@@ -109,7 +109,7 @@ describe('the heartbeat', () => {
     expect(acts).to.include('renew taken')
   })
 
-  it('restores no generation that had ended before its row was deleted, or may have', async () => {
+  it('restores no generation that had ended before its row was deleted, or that may have ended', async () => {
     for (const fate of ['forced-out', 'taken', 'unknown'] as const) {
       const since: number[] = []
       const asked = ({ life }: ActiveRegistration, from: number) => {
@@ -135,7 +135,7 @@ describe('the heartbeat', () => {
     expect(acts.slice(1)).to.deep.equal(['beat a 5 9', 'restore 5'])
   })
 
-  it('registers anew if its row is gone and it does not catch up', async () => {
+  it('registers again if its row is deleted and it does not catch up', async () => {
     const { clock, acts, heartbeat } = make(['gone', 'gone', 'gone'], { applied: () => 8 })
     for (let second = 0; second < 3; second++) {
       await heartbeat.head()
@@ -144,7 +144,7 @@ describe('the heartbeat', () => {
     expect(acts).to.deep.equal(['beat a 5 8', 'beat a 5 8', 'beat a 5 8', 'renew forced-out'])
   })
 
-  it('reports a failed registration only if no row counts the node', async () => {
+  it('reports a failed registration only if no row registers the node any more', async () => {
     for (const state of ['held', 'gone', 'forced-out', 'taken'] as const) {
       const { acts, heartbeat } = make([state], { renewals: 0 })
       heartbeat.forceRenewal()
@@ -214,7 +214,7 @@ describe('the heartbeat', () => {
   })
 })
 
-/** Lets everything run that waits for nothing but its turn. */
+/** Waits until all pending callbacks have run. */
 function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }

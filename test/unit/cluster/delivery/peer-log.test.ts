@@ -6,7 +6,7 @@ import { RecentTransactions } from '../../../../src/cluster/delivery/recent-tran
 import { transactionsOf } from '../../../../src/event-log/event.ts'
 import { MemoryLog } from '../../../support/event-log/log.ts'
 
-describe('the log of other nodes', () => {
+describe('the event log as read from other nodes', () => {
   /** A log in the datastore, one node that has applied all of it, and another that has not. */
   const make = (parts: Partial<PeerLogDeps> = {}) => {
     const log = new MemoryLog()
@@ -39,7 +39,7 @@ describe('the log of other nodes', () => {
     }
   }
 
-  it('is not read while the datastore answers', async () => {
+  it('is not read while the datastore is reachable', async () => {
     const { log, asked, own } = make()
     expect(await own.read(log.at(2))).to.deep.include({ kind: 'events', more: false })
     expect(asked).to.deep.equal([])

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { RecentArrivals } from '../../../../src/cluster/delivery/recent-arrivals.ts'
 
-describe('recent arrivals', () => {
+describe('the record of recently applied changes', () => {
   let now: number | undefined
   let arrivals: RecentArrivals
   beforeEach(() => {
@@ -10,14 +10,14 @@ describe('recent arrivals', () => {
     arrivals.record(7)
   })
 
-  it('are the last 50 steps after the first load', () => {
+  it('has the last 50 applied steps after the first load', () => {
     expect(arrivals.all).to.deep.equal([])
     for (let position = 9; position <= 200; position += 2) arrivals.record(position)
     expect(arrivals.all).to.have.length(50)
     expect(arrivals.all.at(-1)).to.deep.equal({ after: 197, position: 199, at: 100 })
   })
 
-  it('have acknowledgements only for changes that this node has just written', () => {
+  it('has acknowledgements only for changes that this node has just written', () => {
     arrivals.record(8)
     now = 5000
     arrivals.record(9)
@@ -28,7 +28,7 @@ describe('recent arrivals', () => {
     expect(arrivals.all.map(({ acknowledged }) => acknowledged)).to.deep.equal([undefined, { 'gw-2': 5000 }])
   })
 
-  it('start again in another history', () => {
+  it('starts again if the log history changes', () => {
     arrivals.record(8)
     arrivals.reset(3)
     arrivals.record(4)

@@ -46,7 +46,7 @@ describe('the advertised address', () => {
     expect(advertisedAddress(undefined, everywhere, { eth0 }).localOnly).to.equal(true)
   })
 
-  it('is link-local or loopback if there is no other, and says so', () => {
+  it('is link-local or loopback if there is no other, and is flagged as such', () => {
     const lo = [at('127.0.0.1', true)]
     const linked = advertisedAddress(undefined, everywhere, { lo, usb0: [at('169.254.3.1')] })
     expect(linked).to.deep.include({ address: { host: '169.254.3.1', port: 7946 }, localOnly: true })

@@ -1,10 +1,10 @@
-// C5: after faults heal, all views agree, nobody who kept answering is failed for good, and the dead are,
-// everywhere.
+// Guarantee C5: after faults have healed, all membership views agree, no member that kept responding stays
+// failed, and all dead members are marked as failed everywhere.
 import { expect } from 'chai'
 import { cluster, forSeeds, World } from './world.ts'
 
-describe('members agree', () => {
-  it('after fifty joined one member at the same time', () => {
+describe('all members reach the same membership view', () => {
+  it('after fifty nodes joined one member at the same time', () => {
     forSeeds(5, (seed) => {
       const world = new World({ seed })
       world.start('seed')
@@ -16,7 +16,7 @@ describe('members agree', () => {
     })
   })
 
-  it('after five started at the same time and saw some of the rows each', () => {
+  it('after five nodes started at the same time, and each saw only some registrations', () => {
     forSeeds(50, (seed) => {
       const world = new World({ seed, datastore: true })
       for (let i = 0; i < 5; i++) world.start(`n${i}`)
@@ -64,12 +64,12 @@ describe('members agree', () => {
       world.heal()
       world.settle(20_000)
       const told = world.seen.filter(({ by }) => by === 'n5').map(({ event }) => event.kind)
-      // It may learn as well what the others thought of it meanwhile.
+      // It may also receive the status that the other nodes gave it meanwhile.
       expect(told.filter((kind) => kind !== 'returned')).to.deep.equal(['back', 'back'])
     })
   })
 
-  it('after random losses, repeats, pauses, kills, restarts and partitions', () => {
+  it('after random message losses, duplicates, pauses, kills, restarts and partitions', () => {
     forSeeds(60, (seed) => {
       const size = 3 + (seed % 10)
       const world = cluster(size, { seed, repeats: 0.05, datastore: seed % 2 === 0 })
@@ -138,7 +138,7 @@ describe('members agree', () => {
     })
   })
 
-  it('about a failed member that was forced out: left, and not dialled any more', () => {
+  it('about a failed member that was force-removed: left, and not dialled any more', () => {
     forSeeds(20, (seed) => {
       const world = cluster(5, { seed })
       world.kill('n1')
@@ -149,7 +149,7 @@ describe('members agree', () => {
     })
   })
 
-  it('about a running member that was forced out: it returns with a new generation', () => {
+  it('about a running member that was force-removed: it returns with a new generation', () => {
     forSeeds(30, (seed) => {
       const world = cluster(5, { seed, datastore: seed % 2 === 0 })
       world.forceLeave('n1', 'n4')
@@ -161,7 +161,7 @@ describe('members agree', () => {
     })
   })
 
-  it('about a member that was forced out while unreachable', () => {
+  it('about a member that was force-removed while unreachable', () => {
     forSeeds(20, (seed) => {
       const world = cluster(5, { seed })
       world.part(['n1'])
@@ -199,7 +199,7 @@ describe('members agree', () => {
   })
 })
 
-/** One fault of chance. */
+/** Injects one random fault. */
 function disturb(world: World): void {
   const any = (names: readonly string[]) =>
     names[Math.floor(world.random.fraction() * names.length)] as string

@@ -8,7 +8,7 @@ import type { RegistrationState } from '../../../../src/cluster/membership/regis
 describe('the announcer', () => {
   const identity = { name: 'a', address: '', version: '', ttlSeconds: 60, refusesAfterMs: null }
 
-  it('writes again after a failure, a lost row, a full reload, a failover or a new registration, and not otherwise', async () => {
+  it("writes the node's announcement again after a failure, a lost row, a full reload, a failover or a new registration, and not otherwise", async () => {
     const written: number[] = []
     let registration = { identity, life: 1 }
     let fails = true

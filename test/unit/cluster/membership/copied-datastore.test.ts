@@ -25,7 +25,7 @@ const dumped: RegisteredNode[] = ['a', 'b'].map((name) => ({
 
 interface Situation {
   rows?: RegisteredNode[]
-  /** Of the first node, by the time that has passed. */
+  /** How long the first node has been without a heartbeat, given the elapsed time. */
   silentMs?: (passedMs: number) => number
   isSettled?: boolean
   claim?: ClusterMarker
@@ -79,7 +79,7 @@ function detectorIn(situation: Situation) {
   return { detector, acts, clock, beat }
 }
 
-describe('a datastore on another server', () => {
+describe('a datastore that was copied or moved to another server', () => {
   const claim = { cluster: 'original', node: 'a' }
   const separation = [
     'separate',
@@ -92,13 +92,13 @@ describe('a datastore on another server', () => {
     return { acts, tookMs: clock.monotonic() }
   }
 
-  it('gets its own cluster if none of its nodes writes a heartbeat', async () => {
+  it('gets a new cluster id if none of its nodes writes a heartbeat', async () => {
     const { acts, tookMs } = await start({})
     expect(acts).to.deep.equal(separation)
     expect(tookMs).to.be.above(10_000)
   })
 
-  it('keeps its cluster if one of its nodes writes a heartbeat', async () => {
+  it('keeps its cluster id if one of its nodes writes a heartbeat', async () => {
     const { acts } = await start({ silentMs: (passedMs) => (passedMs < 9000 ? 3000 + passedMs : 100) })
     expect(acts).to.deep.equal(['settle'])
   })
@@ -113,32 +113,32 @@ describe('a datastore on another server', () => {
     expect(tookMs).to.equal(0)
   })
 
-  it('keeps its cluster if the server is the recorded one', async () => {
+  it('keeps its cluster id if the server is the recorded one', async () => {
     expect(await start({ isSettled: true })).to.deep.equal({ acts: [], tookMs: 0 })
   })
 
-  it('keeps its cluster without a wait if it confirms the claim of the node', async () => {
+  it("keeps its cluster id without a wait if it matches the node's stored cluster marker", async () => {
     expect(await start({ claim })).to.deep.equal({ acts: ['settle'], tookMs: 0 })
   })
 
-  it('gets its own cluster if the node claims another one', async () => {
+  it("gets a new cluster id if the node's stored cluster marker has another id", async () => {
     expect((await start({ claim: { ...claim, cluster: 'staging' } })).acts).to.deep.equal(separation)
   })
 
-  it('gets its dropped nodes back before a late node gives up its claim', async () => {
+  it('gets its dropped registrations back before a late node overwrites its cluster marker', async () => {
     const { detector, acts } = detectorIn({ claim })
     await detector.adopt('separated', 'new')
     expect(acts).to.deep.equal(['readmit original', 'claim separated'])
   })
 
-  it('leaves the late node its claim if Postgres fails meanwhile', async () => {
+  it('lets a late node keep its cluster marker if Postgres fails meanwhile', async () => {
     const away = new DatastoreAway(undefined, 'down')
     const { detector, acts } = detectorIn({ claim, failure: ['readmit', away] })
     expect(await detector.adopt('separated', 'new').catch((error) => error)).to.equal(away)
     expect(acts).to.deep.equal([])
   })
 
-  it('lets a node start although the dropped rows are refused, or its directory takes no claim', async () => {
+  it('lets a node start even if the dropped rows are rejected, or the cluster marker cannot be written', async () => {
     const refused = detectorIn({ claim, failure: ['readmit', new DatastoreError('too old')] })
     await refused.detector.adopt('separated', 'new')
     expect(refused.acts).to.deep.equal(['dropped registrations not restored', 'claim separated'])
@@ -147,7 +147,7 @@ describe('a datastore on another server', () => {
     expect(full.acts).to.deep.equal(['cluster id not stored in the working directory'])
   })
 
-  it('is settled by a running node, at the next heartbeat after a failure, and only once', async () => {
+  it("is recorded as the cluster's own by a running node, only once, and at the next heartbeat after a failure", async () => {
     const situation: Situation = { claim, failure: ['settle', new DatastoreAway(undefined, 'down')] }
     const { detector, acts, beat } = detectorIn(situation)
     await detector.adopt('original', 'old')
@@ -160,7 +160,7 @@ describe('a datastore on another server', () => {
     expect(acts).to.deep.equal(['settle', 'claim original'])
   })
 
-  it('is neither settled nor claimed by a running node of another cluster', async () => {
+  it('is neither recorded as its own nor adopted by a running node of another cluster', async () => {
     const { acts, beat } = detectorIn({ claim: { ...claim, cluster: 'staging' } })
     await beat('original', 'new')
     expect(acts).to.deep.equal([])

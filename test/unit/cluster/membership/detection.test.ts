@@ -1,4 +1,5 @@
-// How soon the dead are found out, and that the living are not, over many seeds on simulated time.
+// How quickly dead members are detected, and that live ones are not marked as failed, over many seeds in
+// simulated time.
 import { expect } from 'chai'
 import type { MemberEvent } from '../../../../src/cluster/membership/membership-state.ts'
 import { profiles } from '../../../../src/cluster/membership/profile.ts'
@@ -44,7 +45,7 @@ describe('failure detection', () => {
     expect(Math.max(...delays)).to.be.below(3500)
   })
 
-  it('falls back to the suspicion timeout without a witness', () => {
+  it('falls back to the suspicion timeout if no other member can confirm the failure', () => {
     forSeeds(20, (seed) => {
       const world = cluster(2, { seed })
       const [delay] = failureDelays(world, 'n1', () => world.kill('n1'), 5000)
@@ -80,7 +81,7 @@ describe('failure detection', () => {
     })
   })
 
-  it('reports no failure while 5 % of the messages are lost and some repeated', () => {
+  it('reports no failure while 5% of the messages are lost and some are duplicated', () => {
     forSeeds(20, (seed) => {
       const world = cluster(10, { seed, loss: 0.05, repeats: 0.05 })
       world.run(60_000)
@@ -101,7 +102,7 @@ describe('failure detection', () => {
     })
   })
 
-  it('stops calling a starved member failed, and still finds it at once when it is killed', () => {
+  it('stops marking a CPU-starved member as failed, but still detects it at once when it is killed', () => {
     forSeeds(3, (seed) => {
       const world = starved(seed)
       expect(failures(world).filter(({ by }) => by === 'n0').length).to.be.at.most(3)
@@ -110,13 +111,13 @@ describe('failure detection', () => {
     })
   })
 
-  it('finds a starved member that is killed within 1.5 s although there is no witness', () => {
+  it('detects a killed CPU-starved member within 1.5 s, although no other member can confirm it', () => {
     const world = starved(1, 2)
     world.seen.length = 0
     expect(Math.max(...failureDelays(world, 'n1', () => world.kill('n1'), 20_000))).to.be.below(1500)
   })
 
-  it('finds a starved member within 1.5 s if it is killed while it is suspected', () => {
+  it('detects the failure of a CPU-starved member within 1.5 s if it is killed while it is suspected', () => {
     const world = starved(1, 2)
     world.pause('n1', 60_000)
     world.run(3000)
@@ -125,7 +126,7 @@ describe('failure detection', () => {
     expect(Math.max(...failureDelays(world, 'n1', () => world.kill('n1'), 20_000))).to.be.below(1500)
   })
 
-  it('finds the hang of a starved member within 21 s, and as soon as ever once it has recovered', () => {
+  it('detects the hang of a CPU-starved member within 21 s, and at normal speed once it has recovered', () => {
     for (const [recoveryMs, limitMs] of [
       [0, 21_000],
       [30_000, 3000],
@@ -152,7 +153,7 @@ describe('failure detection', () => {
     })
   })
 
-  it('withdraws a suspicion when the suspect answers', () => {
+  it('withdraws a suspicion when the suspect replies', () => {
     forSeeds(20, (seed) => {
       const world = cluster(5, { seed })
       world.pause('n2', 900)
@@ -199,7 +200,7 @@ describe('failure detection', () => {
     [2, 4, 25_000],
     [1, 2, 40_000],
   ] as const) {
-    it(`detects a cut between ${near} and ${far} members within ${limitMs / 1000} s, and its end within 3 s`, () => {
+    it(`detects a partition between ${near} and ${far} members within ${limitMs / 1000} s, and its end within 3 s`, () => {
       forSeeds(10, (seed) => {
         const world = cluster(near + far, {
           seed,
@@ -218,7 +219,7 @@ describe('failure detection', () => {
   }
 })
 
-/** How long after `act` each of the others called `name` failed. */
+/** Returns how long after `act` each other member marked `name` as failed. */
 function failureDelays(world: World, name: string, act: () => void, withinMs: number): number[] {
   const others = world.upNames.length - 1
   world.seen.length = 0
@@ -239,7 +240,7 @@ function failures(world: World) {
   )
 }
 
-/** A cluster in which n1 has just stood still eight times for three seconds. */
+/** A cluster in which n1 has just been paused eight times for three seconds. */
 function starved(seed: number, size = 5): World {
   const world = cluster(size, { seed })
   for (let i = 0; i < 8; i++) world.at(4000 * i, () => world.pause('n1', 3000))

@@ -4,7 +4,7 @@ import { Deadline, deadlineBuffer } from '../../../../src/base/threads/deadline.
 import { Exclusion } from '../../../../src/cluster/membership/exclusion.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
-describe('Exclusion', () => {
+describe('the ban on serving for a node that cannot register', () => {
   function make() {
     const clock = new ManualClock()
     const deadline = new Deadline(deadlineBuffer(), clock)
@@ -12,7 +12,7 @@ describe('Exclusion', () => {
     return { clock, deadline, exclusion: new Exclusion({ deadline, clock, logger: silentLogger }) }
   }
 
-  it('ends only with a proof of freshness from after the registration', () => {
+  it('ends only once the node has confirmed, after its registration, that it has all changes', () => {
     const { clock, deadline, exclusion } = make()
     const refusesAfterProof = (ageMs: number) => {
       clock.advance(1000)
@@ -31,7 +31,7 @@ describe('Exclusion', () => {
     expect([refusesAfterProof(0), exclusion.state]).to.deep.equal([false, undefined])
   })
 
-  it('takes only three refusals in a row for a verdict', () => {
+  it('begins only after three consecutive rejections', () => {
     const { exclusion } = make()
     const verdicts = (...failures: boolean[]) => failures.map((one) => exclusion.recordFailure(one))
     expect(verdicts(true, true, false, true, true)).to.not.include(true)

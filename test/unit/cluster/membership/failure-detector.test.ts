@@ -20,7 +20,7 @@ describe('the failure detector', () => {
     }
   })
 
-  it('asks helpers after the timeout, and suspects after a second one if a helper sends a nack', () => {
+  it('requests indirect probes after the timeout, and suspects after a second one if a helper sends a nack', () => {
     const detector = make(['a', 'b', 'c'])
     detector.probe('a', 0)
     expect(asked(detector.tick(probeTimeoutMs - 1))).to.deep.equal([])
@@ -47,7 +47,7 @@ describe('the failure detector', () => {
     expect(probed(detector.onConnected('a', 4))).to.deep.equal(['a'])
   })
 
-  it('accepts acks only from the target and the helpers it asked', () => {
+  it('accepts acks only from the target and the helpers that it has contacted', () => {
     const detector = make(['a', 'b'])
     detector.probe('a', 0)
     expect(detector.handleAck(0, 'b', 1)).to.deep.equal([])
@@ -57,7 +57,7 @@ describe('the failure detector', () => {
     expect(accused(detector.tick(2 * probeTimeoutMs))).to.deep.equal(['a'])
   })
 
-  it('blames itself for three probes without any reply, and lengthens its timeouts', () => {
+  it('assumes a local problem after three probes without any reply, and lengthens its timeouts', () => {
     const detector = make(['b', 'c'], ['a'])
     let rounds = 0
     let now = 0
@@ -91,7 +91,7 @@ describe('the failure detector', () => {
     const soon = detector.tick(5200)
     expect([...accused(soon), ...dead(soon)]).to.deep.equal([])
     expect(accused(detector.tick(5199 + probeTimeoutMs))).to.deep.equal([])
-    // 5 s of its standing still do not count: of the longest of timeouts, 200 ms are over.
+    // Its own pause of 5 s does not count, so only 200 ms of the longest timeout have passed.
     expect(dead(detector.tick(5200 + 1000))).to.deep.equal([])
     expect(detector.timeoutMultiplier).to.be.above(1)
   })
@@ -130,7 +130,7 @@ describe('the failure detector', () => {
     expect(detector.tick(10 + probeTimeoutMs * 0.9)).to.deep.include(denial)
   })
 
-  it('declares a suspect failed sooner with more accusers', () => {
+  it('declares a suspect failed sooner if more members suspect it', () => {
     const timeout = (accusers: readonly string[]) => {
       const detector = make(['a', 'b', 'c', 'd', 'e', 'f'], [])
       for (const by of accusers) detector.suspect('a', by, false, 0)
@@ -152,7 +152,7 @@ describe('the failure detector', () => {
     expect(suspicionTimeoutMs(lan, 128 * 128, 3)).to.be.closeTo(2400, 1)
   })
 
-  it('accepts a testimony only from a witness that it asked about that generation', () => {
+  it('accepts the confirmation of a failure only from a witness that it queried about that generation', () => {
     const detector = make(['a', 'b'])
     const findings = detector.onDialRefused('a', 5, true, 0)
     expect(accused(findings)).to.deep.equal(['a'])
@@ -168,7 +168,7 @@ describe('the failure detector', () => {
     expect(detector.handleTestify('a', 5, 'b', true)).to.deep.equal([{ kind: 'declare-failed', name: 'a' }])
   })
 
-  it('asks more witnesses if the first do not answer, in a limited number of rounds', () => {
+  it('queries more witnesses if the first do not reply, in a limited number of rounds', () => {
     const names = Array.from({ length: 20 }, (_, i) => `n${i}`)
     const detector = make(names)
     const questions = [...detector.onDialRefused('n0', 1, true, 0)]
@@ -180,7 +180,7 @@ describe('the failure detector', () => {
     expect(asked).to.have.length(lan.witnesses * lan.witnessRoundsMax)
   })
 
-  it('testifies at once after a recent refusal, otherwise after a dial', () => {
+  it('confirms a failure at once after a recently refused connection, and otherwise after a dial', () => {
     const detector = make(['a', 'b', 'c'])
     detector.onDialRefused('a', 1, true, 0)
     const testimony = (refused: boolean) => ({
@@ -203,7 +203,7 @@ describe('the failure detector', () => {
   })
 })
 
-/** With `others` around who can help, of whom `watched` are probed. */
+/** Creates a detector. `others` can help with probes, and those in `watched` are probed. */
 function make(others: readonly string[], watched = others): FailureDetector {
   const surroundings = {
     size: () => others.length + 1,

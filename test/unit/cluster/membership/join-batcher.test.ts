@@ -23,14 +23,14 @@ describe('JoinBatcher', () => {
     expect(times).to.deep.equal([0, 3000])
   })
 
-  it('revalidates once for 40 joins, at the turn of the node', () => {
+  it("revalidates once for 40 joins, in the node's own time slot", () => {
     const { times, join, clock } = make(60, 7)
     join(40, 1000)
     clock.advance(100_000)
     expect(times).to.deep.equal([39_000 + 10_000 + 700])
   })
 
-  it('revalidates every minute while joins go on, and after the last one', () => {
+  it('revalidates every minute while joins continue, and after the last one', () => {
     const { times, join, clock } = make(60)
     join(20, 7000)
     clock.advance(100_000)

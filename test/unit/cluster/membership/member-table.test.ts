@@ -6,7 +6,7 @@ describe('the member table', () => {
   const rumour = (name: string, state: MemberState) =>
     ({ name, address: '10.0.0.1:7946', life: 1, incarnation: 0, state, by: name }) as const
 
-  it('renews its list, its present members and its hash with each change', () => {
+  it('recomputes its list, its present members and its hash with each change', () => {
     const table = new MemberTable()
     const views = [
       () => table.apply(rumour('b', 'alive'), 0),
@@ -26,7 +26,7 @@ describe('the member table', () => {
       'a alive, b failed; a',
       'b failed; ',
     ])
-    // A member that no node has reached is no part of the hash.
+    // A member that no node has reached is not part of the hash.
     expect(new Set(views.map(({ hash }) => hash)).size).to.equal(4)
   })
 })

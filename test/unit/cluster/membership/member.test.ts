@@ -20,7 +20,7 @@ const rumour = fc.record({
   by: fc.constantFrom('b', 'c'),
 })
 
-describe('the order of rumours', () => {
+describe('the precedence of gossip updates (rumours)', () => {
   it('compares generation, then incarnation, then state', () => {
     const of = (life: number, incarnation: number, state: Rumour['state']) => ({ life, incarnation, state })
     expect(supersedes(of(2, 0, 'alive'), of(1, 9, 'forced'))).to.equal(true)
@@ -82,7 +82,7 @@ describe('the order of rumours', () => {
   })
 })
 
-describe('the place of a node', () => {
+describe('the rank of a node among the members', () => {
   it('counts neither members that have failed nor members that have left', () => {
     const statuses = ['failed', 'alive', 'left', 'leaving', 'alive'] as const
     const members = statuses.map((status, i) => ({ name: `n${i}`, status }))
@@ -90,7 +90,7 @@ describe('the place of a node', () => {
   })
 })
 
-// A new data plane takes the marks of targets from the oldest ones.
+// A new data plane takes the health overrides of targets from the oldest ones.
 describe('the age of members', () => {
   it('puts sponsored data planes after registered ones, and the one that has just started last', () => {
     const members = [

@@ -29,12 +29,12 @@ describe('the membership state', () => {
       const members = joined()
       const step = hear(members, { ...me, incarnation: 4, state, by: 'b' })
       expect(members.get('me')).to.include({ status: 'alive', incarnation: 5 })
-      expect(toldOf(step, 'me', 'a')).to.include({ state: 'alive', incarnation: 5 })
-      expect(toldOf(step, 'me', 'b')).to.include({ state: 'alive', incarnation: 5 })
+      expect(rumourSentOf(step, 'me', 'a')).to.include({ state: 'alive', incarnation: 5 })
+      expect(rumourSentOf(step, 'me', 'b')).to.include({ state: 'alive', incarnation: 5 })
     }
   })
 
-  it('does not refute rumours older than its last statement', () => {
+  it('does not refute rumours older than its own last update', () => {
     const members = joined()
     hear(members, { ...me, incarnation: 4, state: 'suspect', by: 'b' })
     expect(hear(members, { ...me, incarnation: 4, state: 'failed', by: 'b' }).send).to.deep.equal([])
@@ -50,11 +50,11 @@ describe('the membership state', () => {
     expect(members.receive('a', message(a, { kind: 'probe', sequence: 1 }), 60_000).send).to.deep.equal([])
     expect(members.nextDueAt).to.equal(Number.POSITIVE_INFINITY)
     const renewed = members.renew(20, 61_000)
-    expect(toldOf(renewed, 'me', 'a')).to.include({ life: 20, incarnation: 0, state: 'alive' })
+    expect(rumourSentOf(renewed, 'me', 'a')).to.include({ life: 20, incarnation: 0, state: 'alive' })
     expect(members.get('me')).to.include({ life: 20, status: 'alive', sinceMs: 61_000 })
   })
 
-  it('dials members after a renewal whose connections broke while it was fenced', () => {
+  it('dials members again after a new registration, if their connections broke while it was fenced off', () => {
     const members = joined()
     hear(members, { ...me, incarnation: 0, state: 'forced', by: 'b' })
     expect(members.connectionLost('a', 3).dial).to.deep.equal([])
@@ -99,20 +99,20 @@ describe('the membership state', () => {
     const step = members.receive('a', message(a, { kind: 'probe', sequence: 1 }, [suspicion]), 3)
     expect(members.get('b')?.status).to.equal('alive')
     expect(step.send.map(({ message: { kind } }) => kind)).to.deep.equal(['gossip'])
-    expect(toldOf(step, 'a', 'a')).to.include({ life: 5 })
+    expect(rumourSentOf(step, 'a', 'a')).to.include({ life: 5 })
   })
 
-  it('informs a running member that it was forced out, whatever it sends', () => {
+  it('informs a running member that it was force-removed, whatever it sends', () => {
     const members = joined()
     const step = members.forceLeave('a', 5)
-    expect(toldOf(step, 'a', 'a')).to.include({ state: 'forced' })
+    expect(rumourSentOf(step, 'a', 'a')).to.include({ state: 'forced' })
     expect(step?.events).to.deep.include({ kind: 'left', member: members.get('a'), forced: true })
     const late = members.receive('a', message({ ...a }, { kind: 'probe', sequence: 1 }, [], 9), 6)
-    expect(toldOf(late, 'a', 'a')).to.include({ state: 'forced' })
+    expect(rumourSentOf(late, 'a', 'a')).to.include({ state: 'forced' })
     expect(members.get('a')?.status).to.equal('left')
   })
 
-  it('returns nothing for an unknown name to force out, and no effects for a member that left', () => {
+  it('returns nothing for the forced removal of an unknown name, and no effects for a member that left', () => {
     const members = joined()
     expect(members.forceLeave('z', 5)).to.deep.include({ send: [], events: [] })
     members.forceLeave('a', 5)
@@ -121,7 +121,7 @@ describe('the membership state', () => {
     expect(members.list().map(({ name }) => name)).to.deep.equal(['b', 'me'])
   })
 
-  it('dials after a lost connection, suspects after a refusal, and declares failed after a testimony', () => {
+  it('dials after a lost connection, suspects after a refused dial, and declares a failure once a witness confirms it', () => {
     const members = joined()
     expect(members.connectionLost('a', 10).dial).to.deep.equal([a])
     const refused = members.dialRefused('a', 11)
@@ -134,7 +134,7 @@ describe('the membership state', () => {
     expect(members.get('a')).to.include({ status: 'failed', sinceMs: 12 })
   })
 
-  it('dials failed members at growing intervals until they are forced out @slow', () => {
+  it('dials failed members at growing intervals until they are force-removed @slow', () => {
     const members = joined()
     members.connectionLost('a', 0)
     members.dialRefused('a', 1)
@@ -154,14 +154,14 @@ describe('the membership state', () => {
     for (let now = 60_010; now < 90_000; now += 10) expect(members.tick(now).dial).to.deep.equal([])
   })
 
-  it('treats a verdict about a connected member as a suspicion, and informs the member', () => {
+  it('treats a failure report about a connected member as a suspicion, and informs the member', () => {
     const members = joined()
     const step = hear(members, { ...b, incarnation: 0, state: 'failed', by: 'a' })
     expect(step.events).to.deep.equal([])
-    expect(toldOf(step, 'b', 'b')).to.include({ state: 'suspect', by: 'a' })
+    expect(rumourSentOf(step, 'b', 'b')).to.include({ state: 'suspect', by: 'a' })
   })
 
-  it('accepts a verdict about an unconnected member, and its return with a higher incarnation', () => {
+  it('accepts a failure report about an unconnected member, and its return with a higher incarnation', () => {
     const members = joined()
     expect(fail(members, b).events.map(({ kind }) => kind)).to.deep.equal(['failed'])
     hear(members, { ...b, incarnation: 0, state: 'alive', by: 'b' })
@@ -198,9 +198,10 @@ describe('the membership state', () => {
 
   it('announces its leave to all connected members, and sends nothing afterwards', () => {
     const members = joined()
-    expect(toldOf(members.leave(10), 'me', 'a')).to.include({ state: 'leaving', incarnation: 1 })
+    expect(rumourSentOf(members.leave(10), 'me', 'a')).to.include({ state: 'leaving', incarnation: 1 })
     const last = members.left(20)
-    for (const to of ['a', 'b']) expect(toldOf(last, 'me', to)).to.include({ state: 'left', incarnation: 2 })
+    for (const to of ['a', 'b'])
+      expect(rumourSentOf(last, 'me', to)).to.include({ state: 'left', incarnation: 2 })
     expect(members.tick(30_000)).to.deep.equal({ send: [], dial: [], events: [], acks: [] })
   })
 
@@ -222,7 +223,7 @@ describe('the membership state', () => {
       expect(members.connected(a, 6).events).to.deep.equal([{ kind: 'joined', member: members.get('a') }])
     })
 
-    describe('with a crowd of unknown nodes', () => {
+    describe('with many unknown nodes', () => {
       const crowd = Array.from({ length: 30 }, (_, i) => peer(`node-${i}`, 11))
       const rows = crowd.map((one) => row(one, { silentMs: 60_000 }))
       const beating = row(a, { silentMs: 0 })
@@ -236,12 +237,12 @@ describe('the membership state', () => {
         expect(members.dialRefused(second, 7).dial).to.have.length(1)
       })
 
-      it('dials in another order than a node that has started with it', () => {
+      it('dials in a different order than another node that started at the same time', () => {
         const firstDials = (seed: number) => namesOf(fresh(seed).reconcile(rows, 11, 5))
         expect(firstDials(3)).not.to.have.members(firstDials(4))
       })
 
-      it('dials one at a time while it is starved', () => {
+      it('dials one at a time while it is starved of CPU time', () => {
         const members = fresh()
         members.tick(2000)
         expect(members.reconcile(rows, 11, 2000).dial).to.have.length(1)
@@ -250,7 +251,7 @@ describe('the membership state', () => {
         expect(members.tick(15_000).dial).to.have.length(1)
       })
 
-      it('dials a node that writes heartbeats before the rows of nodes that are long gone', () => {
+      it('dials a node that writes heartbeats before nodes that disappeared long ago', () => {
         const members = fresh()
         members.tick(2000)
         expect(members.reconcile([...rows, beating], 11, 2000).dial).to.deep.equal([a])
@@ -265,14 +266,14 @@ describe('the membership state', () => {
         expect(members.dialUnanswered(running, 2002).dial).to.deep.equal([a])
       })
 
-      it('reaches all within a second although no dial gets an answer', () => {
+      it('reaches all within a second although no dial gets a reply', () => {
         const members = fresh()
         const dialled = namesOf(members.reconcile(rows, 11, 0))
         while (members.nextDueAt < 1000) dialled.push(...namesOf(members.tick(members.nextDueAt)))
         expect(dialled).to.have.members(crowd.map(({ name }) => name))
       })
 
-      it('dials a member whose connection has just ended before members that have not answered', () => {
+      it('dials a member whose connection has just ended before members that have not replied', () => {
         const members = joined()
         members.reconcile(rows, 11, 5)
         for (const { name } of crowd) members.dialUnanswered(name, 6)
@@ -347,14 +348,14 @@ function fresh(seed = 3): MembershipState {
   })
 }
 
-/** Connected with a and b, which it has exchanged views with. */
+/** Returns a state that is connected to a and b, and has exchanged views with them. */
 function joined(): MembershipState {
   const members = fresh()
   for (const one of [a, b]) {
     members.connected(one, 1)
     members.receive(one.name, message(one, { kind: 'sync', answer: false }), 1)
   }
-  // What is to be passed on of their joins has been told.
+  // The gossip about their joins has already been sent.
   for (let i = 0; i < 30; i++) members.receive('a', message(a, { kind: 'probe', sequence: i }), 1)
   return members
 }
@@ -369,14 +370,14 @@ function hear(members: MembershipState, rumour: Rumour, now = 2): MembershipEffe
   return members.receive('a', message(a, { kind: 'gossip' }, [rumour]), now)
 }
 
-/** It is lost to this node, and another says that it failed. */
+/** Disconnects the member, and lets another member report it as failed. */
 function fail(members: MembershipState, { name, address, life }: typeof a): MembershipEffects {
   members.connectionLost(name, 2)
   return hear(members, { name, address, life, incarnation: 0, state: 'failed', by: 'a' })
 }
 
-/** What a step tells `to` of `name`. */
-function toldOf(step: MembershipEffects | undefined, name: string, to: string): Rumour | undefined {
+/** Returns the rumour about `name` that a step sends to `to`. */
+function rumourSentOf(step: MembershipEffects | undefined, name: string, to: string): Rumour | undefined {
   return step?.send
     .filter((one) => one.to === to)
     .flatMap((one) => one.message.rumours ?? [])

@@ -11,7 +11,7 @@ const address = { host: '10.0.0.2', port: 7946 }
 const self = (life: number) => ({ name: 'self', address: '10.0.0.1:7946', life })
 
 describe('membership', () => {
-  /** A node that takes part, connected with `other`, and what it says to it. */
+  /** Returns a member that is connected to `other`, and the messages that it sends to it. */
   const make = () => {
     const clock = new ManualClock()
     const dialTimeoutsMs: number[] = []
@@ -71,7 +71,7 @@ describe('membership', () => {
     expect(membership.roundTrips.sum).to.be.within(7, 8)
   })
 
-  it('keeps its counters over new registrations, new names and the end', () => {
+  it('keeps its counters across new registrations, new names and its stop', () => {
     const { membership } = make()
     const syncs = membership.counters.get('syncs')
     expect(syncs).to.be.greaterThan(0)
@@ -98,7 +98,7 @@ describe('membership', () => {
     expect(closings).to.deep.equal(['lost'])
   })
 
-  it('tells an announced leave from one that it concluded from silence', () => {
+  it('distinguishes an announced leave from one that it inferred from silence', () => {
     const [silent, announcing] = [make(), make()]
     for (const { hear } of [silent, announcing]) hear({ kind: 'gossip', incarnation: 1, leaving: true })
     while (silent.membership.statusOf('other') !== 'left') silent.clock.advance(50)

@@ -37,7 +37,7 @@ describe('the node registrar', () => {
     const acts: string[] = []
     const table = new Map(rows.map((one) => [one.name, one]))
     const clock = new ManualClock()
-    /** Lost answers of the next registrations. */
+    /** The next registrations whose replies are lost. */
     const lost: Error[] = []
     const registry = {
       rows: async () => [...table.values()],
@@ -77,14 +77,14 @@ describe('the node registrar', () => {
     }
   })
 
-  it('takes no name over while it cannot ask whether the owner runs', async () => {
+  it('does not take over a name while it cannot check whether the owner runs', async () => {
     const away = new DatastoreAway(undefined)
     const { acts, registration } = make([{ ...row, refusesAfterMs: 1000 }], failing(away))
     expect(await registration.register(node).catch((error) => error)).to.equal(away)
     expect(acts).to.deep.equal(['dial 10.0.0.9'])
   })
 
-  it('rejects a name if another process answers under it, and reports its address', async () => {
+  it('rejects a name if another process responds under that name, and reports its address', async () => {
     const refused = new HelloRefused('10.0.0.9:7946', 'them', { reason: 'name-conflict', message: '' })
     const { acts, registration } = make([row], failing(refused))
     const error = await registration.register(node).catch((thrown) => thrown)
@@ -93,7 +93,7 @@ describe('the node registrar', () => {
     expect(acts).to.deep.equal(['dial 10.0.0.9'])
   })
 
-  it('takes the name of a killed node if its port refuses, or is now this node’s', async () => {
+  it('takes the name of a killed node if its port refuses connections, or now belongs to this node', async () => {
     const self = new HelloRefused('10.0.0.9:7946', 'them', { reason: 'self', message: '' })
     for (const error of [new NothingListens('10.0.0.9:7946'), self]) {
       const { acts, registration } = make([row], failing(error))
@@ -102,7 +102,7 @@ describe('the node registrar', () => {
     }
   })
 
-  it('forces out a silent node that may still serve, and waits until it has stopped', async () => {
+  it('force-removes an unresponsive node that may still serve, and waits until it has stopped', async () => {
     const silent = failing(new PeerUnreachable('10.0.0.9:7946', undefined))
     const { acts, clock, registration } = make([{ ...row, refusesAfterMs: 500 }], silent)
     const begun = registration.register(node)
@@ -115,7 +115,7 @@ describe('the node registrar', () => {
     expect(acts.at(-1)).to.equal('register as before over 7')
   })
 
-  it('waits for a node that was just forced out', async () => {
+  it('waits for a node that was just force-removed', async () => {
     const silent = failing(new PeerUnreachable('10.0.0.9:7946', undefined))
     const forced = { ...row, status: 'left' as const, forced: true, refusesAfterMs: 500 }
     const { acts, clock, registration } = make([forced], silent)
@@ -154,7 +154,7 @@ describe('the node registrar', () => {
     await make([elsewhere]).registration.register(node)
   })
 
-  it('accepts a loopback address beside the row of a former name, and leaves that row alone', async () => {
+  it('accepts a loopback address if the only remote row is its own previous name, and leaves that row alone', async () => {
     const own = { ...node, name: `here_127.0.0.1:7946_${'1'.repeat(32)}`, address: '127.0.0.1:7946' }
     const former = { ...row, name: `there_127.0.0.1:7946_${'2'.repeat(16)}${'1'.repeat(16)}` }
     const { acts, registration } = make([former])
@@ -162,7 +162,7 @@ describe('the node registrar', () => {
     expect(acts).to.deep.equal([`register ${own.name} over undefined`])
   })
 
-  it('keeps one new name for a renewal whose outcome is unknown', async () => {
+  it('reuses the same new name when it repeats a registration whose outcome is unknown', async () => {
     const { acts, lost, registration } = make([row])
     lost.push(new Error('answer lost'))
     const claim = { identity: node, life: 3 }
@@ -173,7 +173,7 @@ describe('the node registrar', () => {
     expect((await registration.renew(renewed, 'taken')).registration.identity.name).to.equal('another-2')
   })
 
-  it('keeps its name only if the row is no later one and has its own address', async () => {
+  it('keeps its name only if the existing row has its own address and no later generation', async () => {
     const renew = (found: RegisteredNode) =>
       make([found]).registration.renew({ identity: node, life: 9 }, 'taken')
     const own = { ...row, address: node.address }
@@ -192,7 +192,7 @@ function unexpected(): Promise<Peer> {
   return Promise.reject(new Error('nobody was to be dialled'))
 }
 
-/** Lets everything run that waits for nothing but its turn. */
+/** Waits until all pending callbacks have run. */
 function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }

@@ -3,7 +3,7 @@ import { formatDuration } from '../../../../src/base/duration.ts'
 import { profileOf, profiles } from '../../../../src/cluster/membership/profile.ts'
 import { settings } from '../../../../src/settings/settings.ts'
 
-describe('a profile', () => {
+describe('a failure detection profile', () => {
   it('accepts overrides, and ignores undefined ones', () => {
     const profile = profileOf('wan', { probeIntervalMs: 700, probeTimeoutMs: undefined })
     expect(profile).to.deep.equal({ ...profiles.wan, probeIntervalMs: 700 })

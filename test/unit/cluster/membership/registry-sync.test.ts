@@ -77,7 +77,7 @@ describe('the registry sync', () => {
     expect(seen.reconciled).to.deep.equal([9, 9])
   })
 
-  it('confirms that a node is gone once its row was expired in every read for long enough', async () => {
+  it('confirms that a node has disappeared once its row was expired in every read for long enough', async () => {
     const [gone, back, silent] = [row('a', true), row('b', true), row('c', true)]
     const rows = [gone, back, silent]
     const { clock, seen, rounds } = make(rows, { [silent.name]: 'alive' })
@@ -92,7 +92,7 @@ describe('the registry sync', () => {
     clock.advance(1)
     expect(told()).to.deep.equal(['a'])
     expect(rounds.isConfirmedExpired({ ...gone, life: 2 })).to.equal(false)
-    // Nobody could write while the datastore was away.
+    // Nobody could write while the datastore was unreachable.
     seen.isUnreachable = true
     await rounds.syncOnce()
     seen.isUnreachable = false
@@ -103,7 +103,7 @@ describe('the registry sync', () => {
     expect(told()).to.deep.equal(['a', 'b'])
   })
 
-  it('deletes no row before the datastore has answered without a break for the time that rows live', async () => {
+  it('deletes no row until the datastore has been continuously reachable for the TTL of rows', async () => {
     const { clock, seen, rounds } = make([row('a', true)])
     await rounds.syncOnce()
     clock.advance(59_999)

@@ -36,13 +36,13 @@ describe('ReturnRecorder', () => {
     return { clock, writers, nodes, seeReturn }
   }
 
-  it('writes once for a return that 60 nodes see', () => {
+  it('writes once when 60 nodes see a failed member return', () => {
     const { writers, seeReturn } = make()
     seeReturn(100_000)
     expect(writers).to.deep.equal(['n30'])
   })
 
-  it('lets other nodes take turns until one write succeeds', () => {
+  it('lets other nodes try one after the other until one write succeeds', () => {
     const { writers, seeReturn } = make(['n30', 'n0'])
     seeReturn(100_000)
     expect(writers).to.deep.equal(['n30', 'n0', 'n1'])

@@ -17,10 +17,10 @@ const identityOf = (name: string) => ({
 })
 const registered = (name: string, position: number) => ({ position, old: null, new: { name } })
 
-describe('the data planes that a node sponsors', () => {
+describe('the data planes that a node sponsors (vouches for during a Postgres outage)', () => {
   let stored: readonly Sponsorship[]
   let diskError: Error | undefined
-  /** What Postgres answers to the registration of each name. */
+  /** The result that Postgres returns for the registration of each name. */
   let answers: Record<string, number | undefined | Error>
   let asked: string[]
   let changes: number
@@ -88,7 +88,7 @@ describe('the data planes that a node sponsors', () => {
     expect(warnings).to.have.length(1)
   })
 
-  it('hold back acknowledgements at once, and no longer if they cannot be stored', async () => {
+  it("delay the sponsor's acknowledgements as soon as they are added, and stop doing so if they cannot be stored", async () => {
     diskError = new Error('no space left')
     const adding = sponsorships.add(identityOf('c'))
     expect(sponsorships.uncountedAt(1)).to.include('c')
@@ -108,7 +108,7 @@ describe('the data planes that a node sponsors', () => {
     expect([changes, warnings]).to.deep.equal([3, []])
   })
 
-  it('all wait during an outage, but not for one that Postgres rejects', async () => {
+  it('all wait for their registration during an outage, but not because Postgres rejects one of them', async () => {
     answers = { a: new DatastoreAway(undefined) }
     await sponsorships.register()
     expect([asked, warnings]).to.deep.equal([['a'], []])

@@ -1,6 +1,6 @@
-// A cluster of pure members in one process, on simulated time: a queue of timed deliveries over a network
-// that is late, loses, repeats, reorders and parts, with processes that pause, die and come back. One seed,
-// one history.
+// Simulates a cluster of `MembershipState`s in one process, in simulated time. The network delays, loses,
+// duplicates and reorders messages, and can be partitioned. Processes pause, die and restart. The same seed
+// gives the same run.
 import type { Random } from '../../../../src/base/random.ts'
 import {
   type MemberEvent,
@@ -17,20 +17,19 @@ export interface WorldOptions {
   readonly seed: number
   readonly profile?: Profile
   /**
-   * One way, in milliseconds: at least, and at most but for one message in a hundred, which takes ten times
-   * as long.
+   * The minimum and maximum one-way delay in milliseconds. One message in a hundred takes ten times as long.
    */
   readonly latencyMs?: readonly [number, number]
-  /** Part of the messages that are lost, and that arrive twice. */
+  /** The share of messages that are lost, and of those that arrive twice. */
   readonly loss?: number
   readonly repeats?: number
-  /** Whether nodes read the rows every second, as with a datastore that is there. */
+  /** Whether nodes read the rows every second, as with a reachable datastore. */
   readonly datastore?: boolean
 }
 
 export interface Seen {
   readonly at: number
-  /** Who saw it. */
+  /** The node that observed the event. */
   readonly by: string
   readonly event: MemberEvent
 }
@@ -42,12 +41,12 @@ interface Process {
   life: number
   isUp: boolean
   pausedUntil: number
-  /** What it has applied of the log, while that is not all that there is. */
+  /** The log position that the node has applied, while it is behind the head. */
   applied: number | undefined
-  /** What arrived while it stood still. */
+  /** The messages that arrived while the node was paused. */
   readonly inbox: Call[]
   readonly connections: Set<string>
-  /** Counts the wake-ups that were planned: only the last one holds. */
+  /** Counts the wake-ups that were planned: only the last one is valid. */
   alarm: number
 }
 
@@ -84,7 +83,7 @@ export class World {
     return [...this.#processes.keys()]
   }
 
-  /** Those that run, paused ones too. */
+  /** The running nodes, including paused ones. */
   get upNames(): string[] {
     return [...this.#processes.values()].filter(({ isUp }) => isUp).map(({ name }) => name)
   }
@@ -93,7 +92,7 @@ export class World {
     return this.#process(name).members
   }
 
-  /** Registers and starts a node, again if there was one; it joins whom the rows name, or `through` alone. */
+  /** Registers and starts a node, or restarts it. It joins the registered nodes, or only `through`. */
   start(name: string, through?: readonly string[]): void {
     const life = ++this.#position
     const address = `10.0.0.1:${9000 + this.#processes.size}`
@@ -115,7 +114,7 @@ export class World {
     if (this.#options.datastore) this.#heartbeat(process)
   }
 
-  /** Its connections break one after the other, as the process dies, and its port refuses. */
+  /** Kills a node: its connections break one after the other, and its port refuses new ones. */
   kill(name: string): void {
     const process = this.#process(name)
     process.isUp = false
@@ -124,14 +123,14 @@ export class World {
     process.connections.clear()
   }
 
-  /** Stands still; the kernel goes on receiving. */
+  /** Pauses a node. The kernel keeps receiving its messages. */
   pause(name: string, forMs: number): void {
     const process = this.#process(name)
     process.pausedUntil = Math.max(process.pausedUntil, this.now + forMs)
     this.at(forMs, () => this.#resume(process))
   }
 
-  /** Nothing passes between those of `some` and the others, until `heal`. */
+  /** Partitions the nodes in `some` from the others, until `heal`. */
   part(some: readonly string[], others = this.names.filter((name) => !some.includes(name))): void {
     for (const one of some) for (const other of others) this.#parted.add(pair(one, other))
   }
@@ -140,7 +139,7 @@ export class World {
     this.#parted.clear()
   }
 
-  /** Leaves as `stop` does: says so, is gone a moment later, and its process ends. */
+  /** Lets a node leave as `stop` does: it announces the leave, has left a moment later, and exits. */
   leave(name: string): void {
     const process = this.#process(name)
     this.#call(process, (members, now) => members.leave(now))
@@ -157,8 +156,8 @@ export class World {
   }
 
   /**
-   * The datastore comes back as it was at `position`. Each node finds out within a second, and registers anew
-   * if it had registered after that.
+   * Restores the datastore to `position`. Each node detects that within a second, and registers again if its
+   * registration was lost.
    */
   loseTail(position: number): void {
     const before = this.#position
@@ -200,7 +199,7 @@ export class World {
     this.#rows.delete(name)
   }
 
-  /** Calls one node's members directly. */
+  /** Calls one node's membership state directly. */
   call(name: string, call: Call): void {
     this.#call(this.#process(name), call)
   }
@@ -219,7 +218,7 @@ export class World {
   }
 
   /**
-   * Runs until `isDone`, looked at every 10 ms; throws when it takes longer than `limitMs`. Returns how long.
+   * Runs until `isDone`, which is checked every 10 ms, and returns the elapsed time. Throws after `limitMs`.
    */
   runUntil(isDone: () => boolean, limitMs: number, what: () => string): number {
     const from = this.now
@@ -230,7 +229,7 @@ export class World {
     return this.now - from
   }
 
-  /** What one node shows, `name status` each. */
+  /** Returns one node's view, as `name status` for each member. */
   shown(by: string): string[] {
     return this.members(by)
       .list()
@@ -238,7 +237,8 @@ export class World {
   }
 
   /**
-   * Undefined when all that are up show those that are up as alive, all others not, and agree in everything.
+   * Describes a disagreement. Returns undefined if all running nodes have the same view, in which exactly the
+   * running nodes are alive.
    */
   disagreement(): string | undefined {
     const up = this.upNames
@@ -286,7 +286,7 @@ export class World {
     else this.#follow(process, call(process.members, this.now))
   }
 
-  /** Timers first and then what was received, as an event loop does it. */
+  /** Runs timers first and then received messages, as an event loop does. */
   #resume(process: Process): void {
     if (!process.isUp || process.pausedUntil > this.now) return
     this.#call(process, (members, now) => members.tick(now))
@@ -312,7 +312,7 @@ export class World {
   #deliver(from: Process, to: string, text: string): void {
     this.at(this.#latency(), () => {
       const target = this.#processes.get(to)
-      // What was sent by a process that died since came by another connection.
+      // A message from a process that has died since belongs to an earlier connection.
       if (!target || this.#processes.get(from.name) !== from) return
       if (!target.connections.has(from.name)) return this.#breakLater(from.name, to, this.#latency())
       const message = membershipMessage.parse(JSON.parse(text))
@@ -346,7 +346,10 @@ export class World {
     }
   }
 
-  /** What the owner of members does about events: hangs up on the dead, and registers anew when fenced. */
+  /**
+   * Reacts to events as a real node does: disconnects from dead members, and registers again when it is
+   * fenced off.
+   */
   #witness(process: Process, event: MemberEvent): void {
     this.seen.push({ at: this.now, by: process.name, event })
     if (event.kind === 'failed' || event.kind === 'left') this.#hangUp(process, event.member.name)
@@ -420,7 +423,7 @@ function pair(one: string, other: string): string {
   return one < other ? `${one} ${other}` : `${other} ${one}`
 }
 
-/** n nodes that joined one after the other, and agree. */
+/** Returns a cluster of `size` nodes that joined one after the other, and agree. */
 export function cluster(size: number, options: WorldOptions): World {
   const world = new World(options)
   for (let i = 0; i < size; i++) {
@@ -433,7 +436,7 @@ export function cluster(size: number, options: WorldOptions): World {
   return world
 }
 
-/** Runs `scenario` for seeds 1 to `count`; SEED=7 runs that one alone. A failure names its seed. */
+/** Runs `scenario` for seeds 1 to `count`; SEED=7 runs that one alone. A failure reports its seed. */
 export function forSeeds(count: number, scenario: (seed: number) => void): void {
   const only = Number(process.env.SEED)
   const seeds = only ? [only] : Array.from({ length: count }, (_, i) => i + 1)
@@ -447,7 +450,7 @@ export function forSeeds(count: number, scenario: (seed: number) => void): void 
   }
 }
 
-/** The value that `part` of `values` do not exceed. */
+/** Returns the value that the share `part` of `values` does not exceed. */
 export function quantile(values: readonly number[], part: number): number {
   const sorted = [...values].sort((one, other) => one - other)
   return sorted[Math.min(sorted.length - 1, Math.ceil(part * sorted.length) - 1)] as number

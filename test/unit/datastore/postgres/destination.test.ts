@@ -8,7 +8,7 @@ import { listCandidates, primaryOf, replicaOf } from '../../../../src/datastore/
 import { hideVariables } from '../../../../src/datastore/postgres/session.ts'
 import { plainDatabase } from '../../../support/permissive-options.ts'
 
-describe('the routes to a server', () => {
+describe('the connection options for a Postgres server', () => {
   const settings = { ...plainDatabase, host: 'primary', port: 5432, user: 'troop', database: 'troop' }
   let dir: string
 
@@ -31,7 +31,7 @@ describe('the routes to a server', () => {
     return new pg.Client({ connectionString, ssl })
   }
 
-  it('protect a replica as the pg package does, unless the primary has a URL', async () => {
+  it('use TLS for a replica as the pg package does, unless the primary has a URL', async () => {
     const modes = [
       '',
       'disable',
@@ -72,7 +72,7 @@ describe('the routes to a server', () => {
     }
   })
 
-  it('lead to the replica that the pg package finds in a URL', async () => {
+  it('connect to the replica that the pg package finds in a URL', async () => {
     for (const url of [
       'postgres://me:pw@db:5/app#note',
       'postgres://me@corp:p@w@[::1]:5/app',
@@ -89,13 +89,13 @@ describe('the routes to a server', () => {
     expect(() => replicaOf(settings, 'postgres://db?port=none')).not.to.throw()
   })
 
-  it("protect a replica as libpq does beside the primary's URL", async () => {
+  it('use TLS for a replica as libpq does if the primary has a URL', async () => {
     const options = { ...settings, url: 'postgres://primary' }
     const routes = await listCandidates(replicaOf(options, 'postgres://replica?sslmode=prefer'))
     expect(routes.flat().map(({ ssl }) => protectionOf(ssl))).to.deep.equal(['unverified', 'plain'])
   })
 
-  it('all have TLS if the URL asks for direct TLS or for the authorities of the system', async () => {
+  it("all have TLS if the URL asks for direct TLS or for the system's CA certificates", async () => {
     for (const [query, protection] of Object.entries({
       'sslnegotiation=direct': 'unverified',
       'sslrootcert=system': 'chain and name by public',

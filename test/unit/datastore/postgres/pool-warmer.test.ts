@@ -48,7 +48,7 @@ describe('keepPoolWarm', () => {
     }
   })
 
-  it('gives up spare connections while the server is crowded', async () => {
+  it('gives up spare connections while the server is short of connections', async () => {
     const { server, run } = startNodes(1)
     await run(5)
     server.others = 80

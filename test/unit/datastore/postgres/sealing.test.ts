@@ -4,12 +4,12 @@ import { requireKey, Sealing } from '../../../../src/datastore/postgres/sealing.
 import { testKey } from '../../../support/node/keyring.ts'
 import { noKeys } from '../../../support/permissive-options.ts'
 
-describe('the sealing of an activation', () => {
+describe('the encryption of rows under an active keyring key', () => {
   const [own, other] = [testKey('own'), testKey('other')]
   const columns = { keys: { key: 'key', secret: 'value' } } as const
   const sealing = new Sealing(new Keyring([own.text]), { id: 1, key_id: own.id, columns })
 
-  it('seals the recorded columns that a row has, and a vault reference only if rows are found by it', () => {
+  it('encrypts the recorded columns that a row has, and a vault reference only in a lookup column', () => {
     const row = { name: 'a', key: '{vault://env/a}', secret: '{vault://env/a}' }
     const stored = sealing.seal('keys', row)
     expect({ ...stored, key: keyIdOf(String(stored.key)) }).to.deep.equal({ ...row, key: own.id })
@@ -18,7 +18,7 @@ describe('the sealing of an activation', () => {
     expect(sealing.seal('others', row)).to.equal(row)
   })
 
-  it('reports which columns it seals', () => {
+  it('reports which columns it encrypts', () => {
     expect([
       sealing.isSealed('keys', 'key'),
       sealing.isSealed('keys', 'name'),
@@ -26,13 +26,13 @@ describe('the sealing of an activation', () => {
     ]).to.deep.equal([true, false, false])
   })
 
-  it('finds no row by the sealed text from a dump', () => {
+  it('finds no row by the ciphertext from a dump', () => {
     const stored = sealing.seal('keys', { key: 'hush' })
     expect(sealing.sealFilter('keys', { key: 'hush' })).to.deep.equal(stored)
     expect(sealing.sealFilter('keys', stored)).not.to.deep.equal(stored)
   })
 
-  it('refuses a keyring without its key, and lists the keys that it has', () => {
+  it('rejects a keyring without its key, and lists the keys that it has', () => {
     const third = testKey('third')
     expect(() => requireKey(noKeys(), own.id)).to.throw(`the key ${own.id}, and keyring_keys has no key`)
     expect(() => requireKey(new Keyring([other.text, third.text]), own.id))

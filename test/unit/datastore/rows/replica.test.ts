@@ -8,7 +8,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 type Mode = 'well' | 'silent' | 'refuses'
 
-/** A server that answers every statement with nothing, or does not. */
+/** A server that returns no rows for every statement, or does not respond. */
 function server(mode: () => Mode): Kysely<Tables> {
   class Driver extends DummyDriver {
     override async acquireConnection() {
@@ -44,7 +44,7 @@ describe('the read replica', () => {
     const database = { primary: server(() => 'well'), replica: server(() => state.mode) }
     const replica = new Replica({ database, clock, logger })
     const settled = () => new Promise((resolve) => setImmediate(resolve))
-    /** Who answers a lookup, and after how long. */
+    /** Returns the server that serves a lookup, and the time that it takes. */
     const look = async () => {
       const startMs = clock.monotonic()
       let by = ''
@@ -60,7 +60,7 @@ describe('the read replica', () => {
       await settled()
       return `${by} ${clock.monotonic() - startMs}`
     }
-    /** Resolves with the server that answered, or with the code of the error. */
+    /** Resolves with the server that responded, or with the code of the error. */
     const lookAlone = () =>
       replica
         .readReplicaOnly(async (connections) => (connections === database.replica ? 'replica' : 'primary'))
@@ -68,13 +68,13 @@ describe('the read replica', () => {
     return { state, clock, lines, look, lookAlone }
   }
 
-  it('is used after its first answer', async () => {
+  it('is used after its first response', async () => {
     const { look, lines } = make('well')
     expect([await look(), await look()]).to.deep.equal(['primary 0', 'replica 0'])
     expect(lines).to.deep.equal([])
   })
 
-  it('delays one lookup when it stops answering, is logged, and is used again later', async () => {
+  it('delays one lookup when it stops responding, is logged, and is used again later', async () => {
     const { state, clock, look, lines } = make('well')
     await look()
     state.mode = 'silent'
@@ -90,18 +90,18 @@ describe('the read replica', () => {
     expect(lines.at(-1)).to.equal('read replica used again')
   })
 
-  it('answers the very first lookup if the primary is away', async () => {
+  it('serves the very first lookup if the primary is unreachable', async () => {
     expect(await make('well').lookAlone()).to.equal('replica')
   })
 
-  it('holds up lookups for one second at most if it is as silent as the primary', async () => {
+  it('holds up lookups for one second at most if both it and the primary are unresponsive', async () => {
     const { clock, lookAlone } = make('silent')
     const first = lookAlone()
     clock.advance(1000)
     expect([await first, await lookAlone()]).to.deep.equal(['datastore-away', 'datastore-away'])
   })
 
-  it('delays no lookup if it never answers, and is logged once', async () => {
+  it('delays no lookup if it never responds, and is logged once', async () => {
     const { clock, look, lines } = make('refuses')
     for (let i = 0; i < 3; i++) {
       expect(await look()).to.equal('primary 0')

@@ -21,7 +21,7 @@ const host = fc.oneof(
   name.map((some) => `${some}.*`),
   fc.constant(null),
 )
-/** `a` is the beginning of the others, and `.` is a sign of regular expressions. */
+/** `a` is a prefix of the others, and `.` is special in regular expressions. */
 const path = fc
   .array(fc.constantFrom('a', 'a.b', 'a-b'), { maxLength: 2 })
   .map((segments) => `/${segments.join('/')}`)
@@ -54,8 +54,8 @@ function indexOf(rows: readonly Row[]): RouteIndex {
   return index
 }
 
-describe('routes of APIs', () => {
-  it('send each request of an API to the same path of its upstream, and only once the API is gone', () => {
+describe('the routes that are converted from Kong 0.8 APIs', () => {
+  it('send each request of an API to the same path of its upstream, and only once the API is deleted', () => {
     const check = fc.property(apis, name, path, fc.boolean(), (rows, host, path, isFolder) => {
       const uri = isFolder && path !== '/' ? `${path}/` : path
       const router = new Router()
@@ -71,7 +71,7 @@ describe('routes of APIs', () => {
       expect(index.match(request, exactness), 'beside the API').to.equal(null)
 
       const match = index.match(request)
-      // Which of two wildcards of one length wins is a matter of age.
+      // Which of two wildcards of one length wins depends on their age.
       const isTie = by === 'wildcard' && rows.some((row) => row !== api && isAsLong(row, api))
       if (!isTie) expect(match?.route.service).to.equal(api.id)
       if (!match || isTie) return

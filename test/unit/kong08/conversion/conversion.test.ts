@@ -58,8 +58,8 @@ const plugin = (name: string, config: JsonObject, row: JsonObject = {}): JsonObj
   return { id: idOf(100 + name.length), name, config, enabled: true, api_id: null, consumer_id: null, ...row }
 }
 
-describe('the conversion of APIs', () => {
-  it('names consumers, services and global plugins that the new rows would meet', async () => {
+describe('the conversion of Kong 0.8 APIs', () => {
+  it('reports existing consumers, services and global plugins that would conflict with the new rows', async () => {
     const service = { protocol: 'http', host: 'u.test', port: 80, path: null }
     const { notes } = await convert({
       apis: [api(1, { request_path: '/' }), api(2, { request_path: '/' })],
@@ -82,13 +82,13 @@ describe('the conversion of APIs', () => {
     ])
   })
 
-  it('keeps a text that looks like a placeholder', async () => {
+  it('keeps a string that looks like a placeholder', async () => {
     const username = ['a\\$', '{{ env "A" }}\nb'].join('')
     const { file } = await convert({ consumers: [{ id: idOf(1), username }] })
     expect(file.consumers).to.deep.equal([{ id: idOf(1), username }])
   })
 
-  it('takes any upstream that APIs have', async () => {
+  it('converts any upstream URL that an API can have', async () => {
     const urls = ['http://[::1]:81/a%20b', 'https://user:x@u.test:443', 'grpcs://g.test:50051', 'nothing']
     const apis = urls.map((upstream_url, n) => api(n, { upstream_url, request_host: `A${n}.test` }))
     const { file, notes } = await convert({ apis })
@@ -118,7 +118,7 @@ describe('the conversion of APIs', () => {
     expect(notes).to.include('api api-3, upstream_url: remains an API: it is not a URL')
   })
 
-  it('keeps what is for one consumer, and plugins that are off', async () => {
+  it('keeps per-consumer plugins and disabled plugins', async () => {
     const [consumer_id, api_id] = [idOf(50), idOf(1)]
     const { file, notes } = await convert({
       apis: [api(1, { request_host: 'a.test' })],
@@ -146,7 +146,7 @@ describe('the conversion of APIs', () => {
     ])
   })
 
-  it('leaves out credentials whose secret is a vault reference, and names them', async () => {
+  it('leaves out credentials whose secret is a vault reference, and reports them', async () => {
     const [consumer_id, reference] = [idOf(1), '{vault://env/a}']
     const { file, notes } = await convert({
       consumers: [{ id: consumer_id, username: 'bob' }],
@@ -160,7 +160,7 @@ describe('the conversion of APIs', () => {
     ])
   })
 
-  it('gives each service the plugins for all APIs that its own do not replace', async () => {
+  it('gives each service the global API plugins that its own plugins do not replace', async () => {
     const { file } = await convert({
       apis: [api(1, { request_host: 'a.test' }), api(2, { request_host: 'b.test' })],
       plugins: [

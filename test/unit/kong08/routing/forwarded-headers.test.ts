@@ -46,7 +46,7 @@ function sent(...args: Parameters<typeof opened>): Headers {
 }
 
 describe('forwarding', () => {
-  it('removes hop-by-hop fields, and those that Connection names', () => {
+  it('removes hop-by-hop fields, and those that Connection lists', () => {
     const headers = sent([
       'Connection',
       'close, X-Mine',
@@ -84,7 +84,7 @@ describe('forwarding', () => {
     ])
   })
 
-  it('keeps fields of the gateway that Connection names', () => {
+  it("keeps the gateway's own fields even if Connection lists them", () => {
     const headers = sent(['Connection', 'X-Real-IP, X-Forwarded-For, Host, X-Forwarded-Prefix', 'Host', 'h'])
     expect(headers.toObject()).include({
       host: 'up.com:81',
@@ -94,7 +94,7 @@ describe('forwarding', () => {
     })
   })
 
-  it('removes fields for the gateway, also from trailers', () => {
+  it('removes fields that are addressed to the gateway, also from trailers', () => {
     expect(sent(['x-troop-MIN-position', '7', 'X-Kept', '1']).raw())
       .include('X-Kept')
       .not.include('7')
@@ -154,7 +154,7 @@ describe('forwarding', () => {
     expect(port(['Host', 'a.com:8000', 'X-Forwarded-Port', '1'], byHost)).deep.equal(['8000'])
     expect(port(['Host', 'a.com'], byHost)).deep.equal(['80'])
     expect(port(['Host', '[::1]:81'], {}, { preserve_host: true })).deep.equal(['81'])
-    // An upstream that does not learn of the host would put the port behind its own.
+    // Without the forwarded host, an upstream would append the port to its own host name.
     expect(port(['Host', 'a.com:8000'])).deep.equal([])
     const overTls = ['Host', 'a.com', 'X-Forwarded-Proto', 'https']
     expect(port(overTls, byHost, {}, () => true)).deep.equal(['443'])
@@ -239,7 +239,7 @@ describe('forwarding', () => {
       expect(upstreamResponseHeaders(status, raw).has('content-length'), `${status}`).equal(false)
   })
 
-  it('removes trailers that frame or identify', () => {
+  it('removes trailers that affect framing or identity', () => {
     const raw = [
       'X-Sum',
       '1',

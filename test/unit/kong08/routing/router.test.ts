@@ -44,7 +44,7 @@ describe('router', () => {
     expect(router.match(['nobody.com'], '/a')?.api).equal(path)
   })
 
-  it('prefers an earlier host that fits a wildcard to a later one that is exact', () => {
+  it('prefers an earlier host that matches a wildcard to a later one that is exact', () => {
     const [exact, wild] = [api('a.other.com'), api('*.test.com')]
     expect(routerOf(exact, wild).match(['x.test.com', 'a.other.com'], '/')?.api).equal(wild)
   })
@@ -138,7 +138,7 @@ describe('router', () => {
     expect(router.match([], '/b')?.api.upstream_url).equal('http://new')
   })
 
-  it('keeps equal rows in a rebuild, drops deleted ones, and raises the revision only for a change', () => {
+  it('keeps equal rows in a rebuild, drops deleted ones, and increments the revision only for a change', () => {
     const [a, b] = [api('a.com'), api('b.com')]
     const router = routerOf(a, b)
     const { revision } = router

@@ -11,7 +11,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 const key = [...'abcdefgh'].find((key) => new View('self', ['other']).ownerOf(key) === 'other') as string
 const ask: PermitOptions = { key, conn: 2, burst: 1, policy: 'cluster', waitMs: 500 }
 
-describe('the places of a node', () => {
+describe('the concurrency slots of a node', () => {
   let clock: ManualClock
   let node: NodePermits
   let worker: Permits
@@ -32,7 +32,7 @@ describe('the places of a node', () => {
     }
   }
 
-  it('count claims and refusals, and keep no timer afterwards', async () => {
+  it('count requests and rejections, and keep no timer afterwards', async () => {
     start(singleNodeCluster)
     const permits = [1, 2, 3, 4].map(() => worker.claim(ask))
     await pass(450)
@@ -58,7 +58,7 @@ describe('the places of a node', () => {
     expect(node.counts).include({ held: 1, waiting: 0 })
   })
 
-  it('are refused two seconds after the wait if the owner is silent', async () => {
+  it('are denied two seconds after the maximum wait if the node that owns the key does not reply', async () => {
     start(beside(() => new Promise(() => {})))
     const { outcome } = worker.claim(ask)
     await pass(2450)
@@ -68,7 +68,7 @@ describe('the places of a node', () => {
     expect(node.counts).include({ waiting: 0, fallbacks: 0 })
   })
 
-  it('keep no messages for a slow owner about claims that have ended', async () => {
+  it('keep no messages for a slow owner node about requests that have ended', async () => {
     const sent: PermitMessage[] = []
     const answer = Promise.withResolvers()
     start(
@@ -92,7 +92,7 @@ describe('the places of a node', () => {
     expect(sent.map(({ kind }) => kind)).deep.equal(['hello', 'claim', 'reported', 'release', 'claim'])
   })
 
-  it('come from the share if the owner refuses the calls, as older versions do', async () => {
+  it("come from the node's own share of the limit if the owner node rejects the calls, as older versions do", async () => {
     let calls = 0
     start(beside(() => Promise.reject(new Error(`unknown method, call ${++calls}`))))
     const { outcome } = worker.claim(ask)
@@ -103,7 +103,7 @@ describe('the places of a node', () => {
   })
 
   /**
-   * Joins `node` and a second one. Calls are lost in silence while `isCut` is set, and the members stay the
+   * Joins `node` and a second one. Calls are silently dropped while `isCut` is set, and the members stay the
    * same.
    */
   function startPair() {
@@ -126,7 +126,7 @@ describe('the places of a node', () => {
     return { wire, owner, ownersWorker: singleThreadPermits(owner) }
   }
 
-  it('come from the shares on both ends of a connection that has gone silent', async () => {
+  it("come from each node's own share on both ends of a connection that has gone silent", async () => {
     const { wire, owner, ownersWorker } = startPair()
     const patient = { ...ask, burst: 4, waitMs: 60_000 }
     const held = [worker.claim(patient), worker.claim(patient)]
@@ -151,7 +151,7 @@ describe('the places of a node', () => {
     expect(clock.pending).equal(0)
   })
 
-  it('drop a call that arrives after a later one, and refuse an invalid one', async () => {
+  it('drop a call that arrives after a later one, and reject an invalid one', async () => {
     start(beside(async () => null))
     worker.claim(ask)
     await yieldToEventLoop()

@@ -10,8 +10,8 @@ const keyOwnedBy = (owner: string, members = names) =>
   keys.find((key) => new View(owner, members).ownerOf(key) === owner) as string
 const statuses = (claims: readonly TestSlotRequest[]) => claims.map(({ status }) => status)
 
-describe('the view of places', () => {
-  it('spreads keys evenly, and moves only the keys of a member that goes', () => {
+describe('the assignment of concurrency keys to owner nodes', () => {
+  it('spreads keys evenly, and moves only the keys of a member that leaves', () => {
     const [before, after] = [new View('a', names), new View('b', ['a'])]
     for (const name of names)
       expect(keys.filter((key) => before.ownerOf(key) === name).length).within(900, 1100)
@@ -19,14 +19,14 @@ describe('the view of places', () => {
     expect(new Set(moved.map((key) => before.ownerOf(key)))).deep.equal(new Set(['c']))
   })
 
-  it('makes shares that add up to the limit', () => {
+  it('gives the nodes shares that add up to the limit', () => {
     const view = new View('a', names)
     const sharesOf = (total: number) => names.map((name) => view.shareOf(name, keyOwnedBy('c'), total))
     expect([1, 2, 9, 10].map(sharesOf).join(' ')).equal('0,0,1 1,0,1 3,3,3 3,3,4')
   })
 })
 
-describe('the places of a cluster', () => {
+describe('the concurrency slots of a cluster', () => {
   let network: PermitNetwork
   const key = keyOwnedBy('a')
   beforeEach(() => {
@@ -47,7 +47,7 @@ describe('the places of a cluster', () => {
     expect(network.busyWires).deep.equal([])
   })
 
-  it('go to the queue in the order of arrival, past claims that were withdrawn or expired', () => {
+  it('go to waiting requests in order of arrival, skipping those that were withdrawn or expired', () => {
     const claims = [...'bcabcb'].map((node) => claim(node, { burst: 4 }))
     const [held, withdrawn, expired] = claims as [TestSlotRequest, TestSlotRequest, TestSlotRequest]
     network.release(withdrawn)
@@ -57,31 +57,31 @@ describe('the places of a cluster', () => {
     expect(statuses(claims)).deep.equal(['released', 'released', 'timeout', 'granted', 'waiting', 'full'])
   })
 
-  it('grant a free place to a claim that expires on its way to the owner', () => {
+  it('are granted, if free, to a request whose wait expires on its way to the owner node', () => {
     const late = network.claim('b', { key })
     network.node('b').expire(late.id)
     network.deliverAll()
     expect(late.status).equal('granted')
   })
 
-  it('count the held places under a changed limit', () => {
+  it('still count while they are held after the limit has changed', () => {
     const claims = [2, 2, 2, 3, 1].map((conn) => claim('b', { conn }))
     expect(statuses(claims)).deep.equal(['granted', 'granted', 'full', 'granted', 'full'])
   })
 
-  it('go to the queue under a raised limit as soon as a claim brings it', () => {
+  it('go to waiting requests as soon as a request brings a raised limit', () => {
     const claims = [1, 1, 1, 4].map((conn) => claim('b', { conn, burst: 2 }))
     expect(statuses(claims)).deep.equal(['granted', 'granted', 'granted', 'granted'])
   })
 
-  it('do not go to the queue beyond a lowered limit', () => {
+  it('do not go to waiting requests beyond a lowered limit', () => {
     const claims = [2, 2, 2, 1].map((conn) => claim('b', { conn, burst: 2 }))
     network.release(claims[0] as TestSlotRequest)
     network.deliverAll()
     expect(statuses(claims)).deep.equal(['released', 'granted', 'waiting', 'waiting'])
   })
 
-  it('pass from a dead node to the queue', () => {
+  it('pass from a dead node to waiting requests', () => {
     claim('b')
     const next = claim('c', { burst: 1 })
     network.kill('b')
@@ -90,7 +90,7 @@ describe('the places of a cluster', () => {
     expect(next.status).equal('granted')
   })
 
-  it('are reported to a new owner before it grants', () => {
+  it('are reported to a new owner node before it grants any', () => {
     const moved = keyOwnedBy('d', [...names, 'd'])
     claim('b', { key: moved })
     network.join('d')
@@ -103,7 +103,7 @@ describe('the places of a cluster', () => {
     expect(early.status).equal('full')
   })
 
-  it('are reported again by a node that had other members for a moment', () => {
+  it('are reported again by a node that briefly had another member list', () => {
     const held = claim('b')
     network.node('b').setView(new View('b', ['a']))
     network.release(held)
@@ -120,7 +120,7 @@ describe('the places of a cluster', () => {
     expect(next.status).equal('waiting')
   })
 
-  it('wait for a slow owner, with or without a session', () => {
+  it('wait for a slow owner node, with or without a session', () => {
     const first = network.claim('b', { key, conn: 9 })
     network.deliverAll('a')
     network.pass(60_000)
@@ -131,7 +131,7 @@ describe('the places of a cluster', () => {
     expect(statuses([first, second])).deep.equal(['granted', 'waiting'])
   })
 
-  it('fall back to a share without a connection to the owner, which sets that share aside', () => {
+  it("fall back to the node's own share without a connection to the owner node, which reserves that share", () => {
     network.disconnect('a', 'b')
     const claims = [...'bbbbbccccccccc'].map((node) => claim(node, { conn: 9 }))
     network.pass(999)
@@ -150,7 +150,7 @@ describe('the places of a cluster', () => {
     expect(claim('c', { conn: 9 }).status).equal('granted')
   })
 
-  it('fall back to a share if the owner goes on with other members', () => {
+  it("fall back to the node's own share if the owner node keeps using another member list", () => {
     network.node('a').setView(new View('a', ['c']))
     const made = claim('b', { conn: 3 })
     network.pass(1000)
@@ -158,7 +158,7 @@ describe('the places of a cluster', () => {
   })
 
   itHolds(
-    'never exceed the limit through joins, deaths and lost messages, and leave nothing',
+    'never exceed the limit through joins, deaths and lost messages, and leave no state behind',
     200,
     (runs) => {
       for (let seed = 1; seed <= runs; seed++) simulate(seed, { hasPartitions: false })

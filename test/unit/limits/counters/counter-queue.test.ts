@@ -24,7 +24,7 @@ async function countBeside(sqlState: string) {
 }
 
 describe('the queue of counters', () => {
-  it('counts the batches that have shared a statement with an invalid one', async () => {
+  it('still counts the valid batches that shared a statement with an invalid one', async () => {
     expect(await countBeside('22P05')).to.deep.equal({
       counted: [true, true, false, true],
       statements: ['a', 'b,bad,c', 'b', 'bad', 'c'],

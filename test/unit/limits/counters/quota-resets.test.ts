@@ -13,7 +13,7 @@ import {
 import { itHolds } from '../../../support/property.ts'
 
 const startsAt = Date.parse('2024-01-15T12:00:00Z')
-/** Long enough for all debts to be paid, and for cached results to expire. */
+/** Long enough for all pending counts to be sent, and for cached results to expire. */
 const settleMs = 3000
 
 const secondsOf = { hour: 3600, day: 86_400 }
@@ -173,7 +173,7 @@ async function expectExact({ kind, path, nodes, workers, steps, seed, ...first }
         faults.push({ kind: kind === 'tokens' ? 'away' : step.kind, from: 0, to: Number.POSITIVE_INFINITY })
         await expectBurst(step.size)
         faults.length = 0
-        // A lost reply is made up for only as far as the node's own count reaches.
+        // After a lost reply, the count is restored only up to the node's own count.
         if (step.kind === 'lossy') for (const period of unlimitedCounted) inDoubt.add(period)
       }
       if (!('size' in step) || step.endsEmpty) restart(step.kind === 'failover' ? failOver : undefined)

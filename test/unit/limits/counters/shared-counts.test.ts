@@ -1,4 +1,4 @@
-// The promises of all shared counters, for random clusters, clients and faults on simulated time.
+// The guarantees of all shared counters, for random clusters, clients and faults on simulated time.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import type { Phases, Refusal } from '../../../../src/plugins/api/plugin.ts'
@@ -143,7 +143,7 @@ async function send(phases: Phases, config: object): Promise<number> {
 }
 
 describe('shared counts', () => {
-  itHolds('never refuse a client that keeps to its limit', 400, (numRuns) =>
+  itHolds('never reject a client that keeps to its limit', 400, (numRuns) =>
     fc.assert(
       fc.asyncProperty(scenarios, async (scenario) => {
         const { exchanges } = await play(scenario, withinLimit(scenario))
@@ -162,7 +162,7 @@ describe('shared counts', () => {
     ),
   )
 
-  itHolds('pass exactly the limit of a fixed window, without faults and sync_rate', 200, (numRuns) => {
+  itHolds('admit exactly the limit of a fixed window, without faults and sync_rate', 200, (numRuns) => {
     const kind = fc.constantFrom<Kind>('seconds', 'minutes', 'fixed')
     return fc.assert(
       fc.asyncProperty(
@@ -177,23 +177,27 @@ describe('shared counts', () => {
     )
   })
 
-  itHolds('pass the limit of a first sliding window, although refusals count', 200, (numRuns) => {
-    const healthy = {
-      kind: fc.constant<Kind>('sliding'),
-      syncRate: fc.constant(0),
-      faults: fc.constant<Fault[]>([]),
-    }
-    return fc.assert(
-      fc.asyncProperty(fc.record({ ...fields, ...healthy }), async (scenario) => {
-        const times = Array.from({ length: 10 * limit }, (_, i) => startsAt + i)
-        const { exchanges } = await play(scenario, times)
-        expect(exchanges.filter(({ status }) => status === 200)).length(limit)
-      }),
-      { numRuns, seed: 4 },
-    )
-  })
+  itHolds(
+    'admit the full limit in a first sliding window, although rejected requests count too',
+    200,
+    (numRuns) => {
+      const healthy = {
+        kind: fc.constant<Kind>('sliding'),
+        syncRate: fc.constant(0),
+        faults: fc.constant<Fault[]>([]),
+      }
+      return fc.assert(
+        fc.asyncProperty(fc.record({ ...fields, ...healthy }), async (scenario) => {
+          const times = Array.from({ length: 10 * limit }, (_, i) => startsAt + i)
+          const { exchanges } = await play(scenario, times)
+          expect(exchanges.filter(({ status }) => status === 200)).length(limit)
+        }),
+        { numRuns, seed: 4 },
+      )
+    },
+  )
 
-  itHolds('have all served requests in the store once it is back, and no others', 400, (numRuns) =>
+  itHolds('have all served requests in the store once it is reachable again, and no others', 400, (numRuns) =>
     fc.assert(
       fc.asyncProperty(scenarios, async (scenario) => {
         const { cluster, exchanges } = await play(scenario, timesOf(scenario))
@@ -201,7 +205,7 @@ describe('shared counts', () => {
         const seconds = limiters[scenario.kind].plugin === rateLimitingAdvanced ? 3600 : 'hour'
         const stored = store.sum(store.identifiers[0] ?? '', hour.from, hour.to, seconds)
         const served = exchanges.filter(({ status }) => status === 200).length
-        // If the reply is lost, a node cannot know whether the store has granted a request, or refused it.
+        // If the reply is lost, a node cannot know whether the store has granted a request, or rejected it.
         const unanswered = lost.reduce((sum, { wanted }) => sum + wanted, 0)
         expect(stored).within(served - unanswered, served + unanswered)
         expect(stored).most(exchanges.length)

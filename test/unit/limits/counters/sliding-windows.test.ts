@@ -1,4 +1,4 @@
-// What the estimate of a sliding window promises. test/support/limits/store-agreement.ts extends it to the
+// The guarantees of the sliding window estimate. test/support/limits/store-agreement.ts extends them to the
 // shared stores.
 import { expect } from 'chai'
 import fc from 'fast-check'
@@ -39,7 +39,7 @@ describe('a sliding window', () => {
     fc.array(fc.oneof({ arbitrary: fc.constant(0), weight: 20 }, upTo(50), upTo(seconds * 1500)), requests)
   const traffic = rules.chain((window) => fc.tuple(fc.constant(window), pausesIn(window.seconds)))
 
-  it('passes a client that sends evenly at its limit, in any phase', () => {
+  it('admits a client that sends evenly at its limit, in any phase', () => {
     const windows = fc.oneof(rules, fc.record({ limit: upTo(3000, 1000), seconds: fc.constant(1) }))
     fc.assert(
       fc.property(windows, fc.oneof(fc.constant(0), upTo(60_000)), (window, startMs) => {
@@ -51,7 +51,7 @@ describe('a sliding window', () => {
     )
   })
 
-  it('passes a client whose pauses are uneven, but never shorter than those at its limit', () => {
+  it('admits a client whose pauses are uneven, but never shorter than those at its limit', () => {
     fc.assert(
       fc.property(traffic, ([window, pausesMs]) => {
         const timesMs = paced(pausesMs, 1, Math.ceil((window.seconds * 1000) / window.limit))
@@ -61,7 +61,7 @@ describe('a sliding window', () => {
     )
   })
 
-  it('passes any bursts that stay within the limit', () => {
+  it('admits any bursts that stay within the limit', () => {
     fc.assert(
       fc.property(traffic, ([window, pausesMs]) => {
         const timesMs = paced(pausesMs, window.limit, window.seconds * 1000)
@@ -71,7 +71,7 @@ describe('a sliding window', () => {
     )
   })
 
-  it('passes only the elapsed share of a second burst within seven eighths of a window', () => {
+  it('admits only the elapsed share of the limit for a second burst that follows within seven eighths of a window', () => {
     fc.assert(
       fc.property(rules, upTo(60_000), upTo(874), (window, startMs, thousandths) => {
         const { limit, seconds } = window
@@ -81,7 +81,7 @@ describe('a sliding window', () => {
     )
   })
 
-  it('passes at most the limit in one window, and of a burst across the edge one more', () => {
+  it('admits at most the limit in one window, and only one more of a burst across the window boundary', () => {
     fc.assert(
       fc.property(rules, (window) => {
         const edgeMs = window.seconds * 1000
@@ -95,7 +95,7 @@ describe('a sliding window', () => {
     )
   })
 
-  it('names the first millisecond at which a request fits again', () => {
+  it('reports the first millisecond at which a request is admitted again', () => {
     fc.assert(
       fc.property(traffic, ([{ limit, seconds }, pausesMs]) => {
         const clock = new ManualClock()
@@ -119,7 +119,7 @@ describe('a sliding window', () => {
 })
 
 describe('calls that are added to a sliding window later', () => {
-  it('count as in the model', async () => {
+  it('count as in the reference model', async () => {
     const clock = new ManualClock()
     const local = new LocalCounters({ buffer: localCountersBuffer(8), owner: 1, clock, logger: silentLogger })
     const model = new ModelStore()

@@ -4,7 +4,7 @@ import { faultMessage } from '../../../../src/model/errors.ts'
 import { LuaPattern } from '../../../../src/model/regex/lua-pattern.ts'
 import type { Format } from '../../../../src/model/schema.ts'
 
-/** Values that pass, then those that do not with the text that says so. */
+/** For each format: valid values, then invalid values with their error message. */
 type Case = readonly [Format, readonly string[], Readonly<Record<string, string>>]
 
 const characters = 'the only accepted ascii characters are alphanumerics or ., -, _, and ~'
@@ -82,7 +82,7 @@ const cases: Readonly<Record<string, Case>> = {
 
 describe('formats', () => {
   for (const [name, [format, valid, invalid]] of Object.entries(cases)) {
-    it(`tell a ${name} from other texts`, () => {
+    it(`distinguish a ${name} from other strings`, () => {
       const told = [...valid, ...Object.keys(invalid)].map((value) => {
         const fault = format(value)
         return [value, fault && faultMessage(fault)]
@@ -114,7 +114,7 @@ describe('LuaPattern', () => {
     }
   })
 
-  it('refuses what it cannot translate', () => {
+  it('rejects patterns that it cannot translate', () => {
     for (const source of ['%b()', '%f[a]', '(a)%1', '[%D]'])
       expect(() => new LuaPattern(source), source).to.throw(SyntaxError)
   })

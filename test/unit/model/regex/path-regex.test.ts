@@ -11,7 +11,7 @@ function matched(regex: string, path: string): string | undefined {
 }
 
 describe('PathRegex', () => {
-  it('knows the text that all matches begin with', () => {
+  it('reports the prefix that all matches begin with', () => {
     const beginnings = {
       '/shops?/7': '/shop',
       '/ab+': '/a',
@@ -30,18 +30,18 @@ describe('PathRegex', () => {
     expect(found).deep.equal(Object.values(beginnings))
   })
 
-  it('matches from the start, and leaves the end open', () => {
+  it('matches from the start, and is not anchored at the end', () => {
     expect(matched('/shops?/\\d', '/shop/77')).equal('/shop/7')
     expect(matched('/shops?/\\d', '/a/shop/77')).equal(undefined)
     expect(matched('/end$', '/end')).equal('/end')
     expect(matched('/end$', '/end/')).equal(undefined)
   })
 
-  it('lets . match a line end, so that an encoded one does not lead past the route', () => {
+  it('lets . match a line end, so that an encoded one cannot bypass the route', () => {
     expect(matched('/admin/.+$', '/admin/a\nb')).equal('/admin/a\nb')
   })
 
-  it("reads Rust's spellings of characters, scripts and repetitions", () => {
+  it("reads Rust's syntax for characters, scripts and repetitions", () => {
     expect(matched('/\\u0061\\u{62}', '/ab')).equal('/ab')
     expect(matched('/\\p{Script=Latin}++', '/äb7')).equal('/äb')
     expect(matched('/\\d{1, 3}x{ 2 }', '/12xxx')).equal('/12xx')
@@ -54,7 +54,7 @@ describe('PathRegex', () => {
     expect(matched('/a|/b', '/x/b')).equal(undefined)
   })
 
-  it('looks at the text before the part that is compiled', () => {
+  it('evaluates assertions such as word boundaries against the literal prefix before the compiled part', () => {
     expect(matched('/a\\bb', '/ab')).equal(undefined)
     expect(matched('/a\\Bb', '/ab')).equal('/ab')
     expect(matched('/a^b', '/ab')).equal(undefined)
@@ -68,7 +68,7 @@ describe('PathRegex', () => {
     expect(new PathRegex('~/\\d').match('/7').captures).equal(undefined)
   })
 
-  it('takes letters and digits of all scripts for \\w and \\d', () => {
+  it('matches letters and digits of all scripts for \\w and \\d', () => {
     expect(matched('/\\w+', '/jürgen-1')).equal('/jürgen')
     expect(matched('/[\\w-]+$', '/jürgen-١')).equal('/jürgen-١')
     expect(matched('/\\d\\W', '/١é')).equal(undefined)

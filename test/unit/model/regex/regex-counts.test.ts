@@ -5,7 +5,7 @@ import { PathRegex } from '../../../../src/model/regex/path-regex.ts'
 import { regexProgram } from '../../../../src/model/regex/regex-programs.ts'
 import { itHolds } from '../../../support/property.ts'
 
-describe('a regular expression with large counts', () => {
+describe('a regular expression with large repetition counts', () => {
   it('matches up to its count, and no further', () => {
     const regex = new PathRegex('~/a/[^/]{1,2048}$')
     for (const char of ['x', 'é']) {
@@ -24,7 +24,7 @@ describe('a regular expression with large counts', () => {
     ])
   })
 
-  it('has one program for texts of all lengths if its counts are only nested', () => {
+  it('uses one compiled program for inputs of all lengths if its counts are only nested', () => {
     const programs = [10, 1000, 5000].map((n) => regexProgram('(?:/[a-z]{1,255}){1,5}', 'x'.repeat(n)))
     expect(new Set(programs).size).to.equal(1)
   })

@@ -8,7 +8,7 @@ import type { Entity } from '../../../../src/model/schema.ts'
 
 const model = new GatewayModel({ plugins: [], clock: systemClock, random: systemRandom })
 
-/** Returns the text of the refusal, or the warnings. */
+/** Returns the rejection message, or the warnings. */
 async function write(input: JsonObject): Promise<string | string[]> {
   const prepared = await model.prepare(model.entities.get('routes') as Entity, { input })
   if (prepared.kind === 'valid') return prepared.warnings.map(({ message }) => message)
@@ -34,7 +34,7 @@ describe('the patterns of a route', () => {
     '(?=a)': 'look-around',
   }
   for (const [regex, reason] of Object.entries(refused))
-    it(`are refused with ${regex}, which the router can't run as it is meant`, async () => {
+    it(`are rejected with ${regex}, which the router can't run as it is meant`, async () => {
       expect(await write({ paths: [`~/${regex}`] }))
         .to.be.a('string')
         .that.includes(reason)
@@ -48,7 +48,7 @@ describe('the patterns of a route', () => {
       expect(await write({ paths: [`~/${regex}`] }), regex).to.deep.equal([])
   })
 
-  it('may have counts up to those of PCRE', async () => {
+  it("may have repetition counts up to PCRE's limit", async () => {
     for (const regex of [
       '[^/]{1,2048}$',
       '(?:[a-z]{1,255}\\.){1,5}',
@@ -60,7 +60,7 @@ describe('the patterns of a route', () => {
     }
   })
 
-  it('are blamed on PCRE only if PCRE refuses them too', async () => {
+  it('get an error that mentions PCRE only if PCRE rejects them too', async () => {
     for (const regex of ['(', '[1-', 'a{3,2}', '[z-a]', 'a)'])
       expect(await write({ paths: [`~/${regex}`] }), regex).to.include('(PCRE returned: ')
     for (const regex of ['(?:a{300}){300}', '(?x) a', 'a\\Z', '\\h', '(?>a)', '\\<a', '[a&&b]', 'a?+'])

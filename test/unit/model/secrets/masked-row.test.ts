@@ -68,7 +68,7 @@ describe("a shipped plugin's masked configuration", () => {
 })
 
 describe("a custom plugin's masked configuration", () => {
-  describe('for a token that can only read', () => {
+  describe('for a read-only token', () => {
     const usual = { b: 'x' }
     itShows(undefined, true, [
       ['masks the names of a map', map, usual, nameless],
@@ -108,17 +108,17 @@ describe('a masked row', () => {
   const row = { name: 'a', note: 'b', keys: { c: 'd' }, pin: 'e', cert: 'f', ttl: 1, expires_at: 2, added: 3 }
   const declared = { ...row, keys: { c: mask }, pin: mask, added: mask }
 
-  it('shows the name, the expiry and the listed texts of a shipped entity, to any token', () => {
+  it('shows the name, the expiry and the listed strings of a shipped entity, to any token', () => {
     for (const isReader of [true, false])
       expect(maskRow(shipped, row, isReader)).to.deep.equal({ ...declared, note: mask })
   })
 
-  it("shows a custom entity's undeclared texts only to a token that can write", () => {
+  it("shows a custom entity's undeclared strings only to a token that can write", () => {
     expect(maskRow(custom, row, false)).to.deep.equal(declared)
     expect(maskRow(custom, row)).to.deep.equal({ ...declared, note: mask, cert: mask, keys: nameless })
   })
 
-  it('takes the config of any entity but a plugin for an ordinary record', () => {
+  it('treats the config of any entity but a plugin as an ordinary record', () => {
     const entity: Entity = {
       name: 'vaults',
       plainFields: ['config.user'],
@@ -130,7 +130,7 @@ describe('a masked row', () => {
       })
   })
 
-  it('reports the fields that a reader cannot see', () => {
+  it('reports the fields that a read-only token cannot see', () => {
     const hidden = (entity: Entity) => Object.keys(row).filter((name) => isHiddenField(entity, name))
     expect(hidden(shipped)).to.deep.equal(['note', 'keys', 'pin'])
     expect(hidden(custom)).to.deep.equal(['note', 'keys', 'pin', 'cert'])

@@ -7,8 +7,8 @@ import { entitiesOf } from '../../../../src/node/host/plugins.ts'
 
 const text = { type: 'string' } as const
 
-describe('a field table for a token that can only read', () => {
-  it('shows values that cannot be secret, and texts that are declared as public', () => {
+describe('a field table for a read-only token', () => {
+  it('shows values that cannot be secret, and strings that are declared as public', () => {
     const fields: TableFields = {
       count: { type: 'number' },
       flag: { type: 'boolean' },
@@ -22,7 +22,7 @@ describe('a field table for a token that can only read', () => {
     expect(maskTable(configForReaders(undefined, fields), config)).to.deep.equal(config)
   })
 
-  it("masks other texts and the names of maps, and keeps a field's own mask", () => {
+  it("masks other strings and the keys of maps, and keeps a field's own mask", () => {
     const fields: TableFields = {
       usual: { ...text, default: 'a' },
       keys: { type: 'table' },
@@ -37,7 +37,7 @@ describe('a field table for a token that can only read', () => {
     })
   })
 
-  it('shows a listed text only at its own path', () => {
+  it('shows a listed string only at its own path', () => {
     const fields: TableFields = { host: text, redis: { type: 'table', fields: { host: text, user: text } } }
     const shown = configForReaders({ plainFields: ['redis.host', 'user'] }, fields)
     expect(maskTable(shown, { host: 'a', redis: { host: 'b', user: 'c' } })).to.deep.equal({
@@ -46,7 +46,7 @@ describe('a field table for a token that can only read', () => {
     })
   })
 
-  it('shows the columns that name a row in any table, unless they are declared as secret', () => {
+  it('shows the columns that identify a row in any table, unless they are declared as secret', () => {
     const row = { id: 'a', username: 'b', custom_id: 'c', group: 'd', tags: 'e' }
     const fields = {
       id: text,

@@ -22,7 +22,7 @@ import { maskedConfig } from '../../../../src/proxy/forecast/masked-config.ts'
 const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
 const plugins = model.entities.get('plugins') as Entity
 
-describe('plain fields', () => {
+describe('the lists of plain (unmasked) fields', () => {
   it('cannot be declared by a custom plugin', () => {
     const own = { traits: { plainFields: ['types'] } }
     const custom = definePlugin({
@@ -36,14 +36,14 @@ describe('plain fields', () => {
     expect(maskedConfig(custom, row.config)).to.deep.equal({ types: mask })
   })
 
-  it('keep the secrets of a custom plugin out of plans if it replaces a shipped one', () => {
+  it('do not expose the secrets of a custom plugin in plans if it replaces a shipped one', () => {
     const config = { realm: { type: 'string' }, client_secret: { type: 'string' } } as const
     const entity = pluginsOf(pluginTypes([definePlugin({ name: 'oidc', config, phases: {} })]))
     const row = { name: 'oidc', config: { realm: 'shop', client_secret: 'hush' } }
     expect(maskRow(entity, row, false).config).to.deep.equal({ realm: 'shop', client_secret: mask })
   })
 
-  it('are listed for each shipped entity, so that only its secrets are masked', () => {
+  it('exist for each shipped entity, so that only its secrets are masked', () => {
     for (const { name, plainFields } of model.entities.values()) expect(plainFields, name).to.be.an('array')
     const undeclared = [...model.entities.values()].flatMap((entity) =>
       Object.keys(entity.fields)
@@ -53,7 +53,7 @@ describe('plain fields', () => {
     expect(undeclared).to.deep.equal([])
   })
 
-  it('leave out a new field of an entity, in its rows and its events', () => {
+  it('do not include a new field of an entity, so it is masked in rows and events', () => {
     const services = model.entities.get('services') as Entity
     const entity = { ...services, fields: { ...services.fields, added: text() } }
     const row = { name: 'shop', protocol: 'https', host: 'shop.test', path: '/v1', added: 'hush' }
@@ -69,14 +69,14 @@ describe('plain fields', () => {
     ['acme', (api_uri) => ({ api_uri, domains: ['shop.test'] })],
   ]
   for (const [name, configWith] of cases)
-    it(`leave out the texts that ${name} sends to another service`, () => {
+    it(`do not include the strings that ${name} sends to another service`, () => {
       const config = configWith('/bot123:hush/send')
       const plugin = gatewayPlugins.find((one) => one.name === name) as Plugin
       expect(maskRow(plugins, { name, config }).config).to.deep.equal(configWith(mask))
       expect(maskedConfig(plugin, config)).to.deep.equal(configWith(mask))
     })
 
-  it('leave out a new field, unless it has a default, a number or one of some known words', () => {
+  it('do not include a new field, unless it has a default, is a number, or is an enum', () => {
     const fields = {
       added: record({ word: text(), words: list(text()), anything: { type: 'map' } }),
       usual: text({ default: 'a' }),

@@ -16,7 +16,7 @@ describe('findUnusableCredential', () => {
     readReference(reference, () => undefined, { KNOWN: 'k', EMPTY: '' }, anyVariable)
   const find = (table: string, row: Row) => findUnusableCredential(table, row, read)
 
-  it('names a secret that takes no reference, in both models', () => {
+  it('reports a vault reference in a secret that does not support one, for routes and for Kong 0.8 APIs', () => {
     for (const [table, field] of [
       ['gateway_keyauth_credentials', 'key'],
       ['gateway_oauth2_credentials', 'client_secret'],
@@ -27,7 +27,7 @@ describe('findUnusableCredential', () => {
       expect(find(table, { [field]: known }), table).to.deep.equal({ field, reason: takesNone })
   })
 
-  it('names the variable or the vault that a reference lacks', () => {
+  it('reports the variable or the vault that a reference lacks', () => {
     for (const [secret, reason] of [
       ['{vault://env/none}', 'refers to $NONE, which has no valid value'],
       ['{vault://env/empty}', 'refers to $EMPTY, which has no valid value'],
@@ -53,7 +53,7 @@ describe('findUnusableSetting', () => {
   const fields = { host: text(), login: record({ password: text({ encrypted: true, referenceable: true }) }) }
   const stored = { host: known, login: { password: known } }
 
-  it('names an inner secret without a value, and no field that is no secret', () => {
+  it('reports a nested secret without a value, but no field that is not a secret', () => {
     expect(findUnusableSetting(fields, stored, { ...stored, login: { password: null } })).to.deep.equal({
       field: 'login.password',
       reason: `has no valid value for ${known}`,

@@ -28,7 +28,7 @@ describe('readReference', () => {
       expect(read(path).value, path).to.equal(value)
   })
 
-  it("refuses the variables with the keyring's keys, however their names are put together", () => {
+  it("refuses to read the variables with the keyring's keys, however their names are composed", () => {
     const withKeys = { TROOP_KEYRING_KEYS: 'k', TROOP_KEYRING_KEYS_FILE: '/k' }
     for (const path of [
       'troop-keyring-keys',
@@ -42,7 +42,7 @@ describe('readReference', () => {
       ).to.include({ value: undefined, cause: 'references are not allowed to read the keyring' })
   })
 
-  it('names the variable of what is missing, if the vault exists', () => {
+  it('reports the variable of a missing value, if the vault exists', () => {
     for (const [path, variable] of [
       ['env/other', 'OTHER'],
       ['app/other', 'APP_OTHER'],

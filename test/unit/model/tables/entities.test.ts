@@ -100,7 +100,7 @@ describe('api entity', () => {
     expect(names({ name: '', request_host: 'mockbin.com' })).to.equal('mockbin.com')
   })
 
-  it('refuses names with other characters [contract 486]', () => {
+  it('rejects names with other characters [contract 486]', () => {
     for (const name of ['a b', 'a/b', 'ä', 'a@b']) {
       expect(withUrl({ name, request_path: '/a' })).to.deep.equal({
         name: "name must only contain alphanumeric and '., -, _, ~' characters",
@@ -163,7 +163,7 @@ describe('defineEntity', () => {
     expires: 'over_at',
   }
 
-  it('requires an id for logged rows, and an attribute for the expiry time', () => {
+  it('requires an id for rows in the event log, and an attribute for the expiry time', () => {
     expect(defineEntity(counts)).to.equal(counts)
     expect(() => defineEntity({ ...counts, logged: true })).to.throw(
       'entity counts: requires an id attribute',

@@ -21,7 +21,7 @@ describe('masks', () => {
       expect(isMask(value), String(value)).to.equal(false)
   })
 
-  it('keep the form of a value, and its nulls', () => {
+  it('keep the structure of a value, and its nulls', () => {
     expect(maskAll({ a: [1, false, null], b: { c: '' } })).to.deep.equal({
       a: [mask, mask, null],
       b: { c: mask },
@@ -32,7 +32,7 @@ describe('masks', () => {
     expect(maskWithNames([{ a: 1, b: 2 }, {}, 'c', null])).to.deep.equal([{ [mask]: mask }, {}, mask, null])
   })
 
-  it('find private keys and the logins of URLs in any field, at any depth', () => {
+  it('find private keys and the credentials in URLs in any field, at any depth', () => {
     const plain = [
       1,
       null,
@@ -51,7 +51,7 @@ describe('masks', () => {
     })
   })
 
-  it('replace the login and the query of a URL, and keep its path', () => {
+  it('replace the credentials and the query of a URL, and keep its path', () => {
     expect(maskUrl('https://me:p@ss@a.test/b@c?d=1\n&e')).to.equal(`https://${mask}@a.test/b@c?${mask}`)
     expect(maskUrl('https://a.test/b@c')).to.equal('https://a.test/b@c')
   })

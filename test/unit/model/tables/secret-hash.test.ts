@@ -43,7 +43,7 @@ describe('hashes of client secrets', () => {
       expect(isSecretHash(other)).to.equal(false)
   })
 
-  it('match nothing if their hash has no byte', async () => {
+  it('match nothing if their hash is empty', async () => {
     expect(await isSecret('s', '$pbkdf2-sha256$i=1,l=0$c2FsdA$A')).to.equal(false)
   })
 })

@@ -49,7 +49,7 @@ describe('validate', () => {
       expect(value({ type: 'url', secret: true }, ' http://a ')).to.equal('http://a')
     })
 
-    it('accepts numbers as text, but only finite ones', () => {
+    it('accepts numbers as strings, but only finite ones', () => {
       expect(value({ type: 'number' }, '10')).to.equal(10)
       expect(value({ type: 'number' }, ' -1.5e3 ')).to.equal(-1500)
       for (const bad of ['', 'ten', '0x10', '1e999', 'NaN', 'Infinity', true, [], Number.POSITIVE_INFINITY]) {
@@ -57,7 +57,7 @@ describe('validate', () => {
       }
     })
 
-    it('accepts booleans as text in any case', () => {
+    it('accepts booleans as strings in any case', () => {
       expect(value({ type: 'boolean' }, 'True')).to.equal(true)
       expect(value({ type: 'boolean' }, 'FALSE')).to.equal(false)
       for (const bad of ['', 'yes', 1, []]) {
@@ -65,7 +65,7 @@ describe('validate', () => {
       }
     })
 
-    it('splits text at commas, trims elements of lists and drops empty ones', () => {
+    it('splits a string at commas, trims elements of lists and drops empty ones', () => {
       expect(value({ type: 'array' }, 'a, b ,c')).to.deep.equal(['a', 'b', 'c'])
       expect(value({ type: 'array' }, 'a,,b, ')).to.deep.equal(['a', 'b'])
       expect(value({ type: 'array' }, ['a ', '', ' '])).to.deep.equal(['a'])
@@ -126,7 +126,7 @@ describe('validate', () => {
       expect(check(one({ type: 'number', default: () => 5 }), { it: null })).to.deep.equal({ it: 5 })
     })
 
-    it('reports the value and all allowed words of an enum', () => {
+    it('reports the value and all allowed values of an enum', () => {
       const field: TableField = { type: 'string', enum: ['A', 'B'] }
       expect(error(field, 'c')).to.equal('"c" is not allowed. Allowed values are: "A", "B"')
       expect(value(field, 'B')).to.equal('B')
@@ -139,7 +139,7 @@ describe('validate', () => {
       expect(error(field, 'exp,a,b')).to.deep.equal([text('a'), text('b')])
     })
 
-    it('refuses fractions for whole numbers', () => {
+    it('rejects fractions for integers', () => {
       const field: TableField = { type: 'number', whole: true }
       expect([value(field, '-5'), error(field, 5.5)]).to.deep.equal([
         -5,
@@ -185,7 +185,7 @@ describe('validate', () => {
   })
 
   describe('missing values', () => {
-    it('include null and blank text', () => {
+    it('include null and blank strings', () => {
       for (const nothing of [null, '', '  ']) {
         expect(value({ type: 'string' }, nothing)).to.equal(null)
         expect(value({ type: 'string', default: 'd' }, nothing)).to.equal('d')
@@ -205,7 +205,7 @@ describe('validate', () => {
     const limits: TableFields = { second: { type: 'number' }, name: { type: 'string', required: true } }
     const config: TableField = { type: 'table', fields: { limits: { type: 'table', fields: limits } } }
 
-    it('are reported by dotted path, with their own name in the text [contract 487]', () => {
+    it('are reported by dotted path, with their own name in the message [contract 487]', () => {
       expect(errorsOf({ fields: { config } }, { config: { limits: { second: 'x', z: 1 } } })).to.deep.equal({
         'config.limits.second': 'second is not a number',
         'config.limits.name': 'name is required',
@@ -222,7 +222,7 @@ describe('validate', () => {
       })
     })
 
-    it('of free keys are checked under each key [contract 487]', () => {
+    it('are checked under each key of a table with free keys [contract 487]', () => {
       const free: Shape = { fields: { limits: { type: 'table', each: { minute: { type: 'number' } } } } }
       expect(check(free, { limits: { video: { minute: '5' } } })).to.deep.equal({
         limits: { video: { minute: 5 } },
@@ -233,7 +233,7 @@ describe('validate', () => {
       })
     })
 
-    it('skip the rule over the whole table if they are invalid', () => {
+    it('skip the table-level rule if they are invalid', () => {
       const whole: TableField = {
         ...config,
         fields: { n: { type: 'number' } },
@@ -339,7 +339,7 @@ describe('validate', () => {
       )
     })
 
-    it('keeps stored values that fail newer checks, unless the rest of the patch makes them wrong', () => {
+    it('keeps stored values that fail newer checks, unless the rest of the patch makes them invalid', () => {
       const limits: TableFields = {
         minute: { type: 'number', whole: true },
         hour: { type: 'number' },
@@ -422,7 +422,7 @@ describe('validate', () => {
       expect(JSON.stringify(check(free, input))).to.equal('{"it":{"__proto__":{"n":1}}}')
     })
 
-    it('becomes a row or is refused as invalid', () => {
+    it('becomes a row or is rejected as invalid', () => {
       const json = fc.jsonValue() as fc.Arbitrary<Json>
       const names = fc.constantFrom(...Object.keys(api.fields), '__proto__', 'constructor', 'x')
       fc.assert(

@@ -21,7 +21,7 @@ const tail = {
   transactions: [transactionAt(11), transactionAt(12), transactionAt(13), transactionAt(14, 'nodes')],
 }
 
-/** Of a former copy at `position`, which the log has lost. */
+/** Returns the comparison with a previous local copy at `position`, which the log has lost. */
 function comparisonAt(position: number, count: number): Comparison {
   return {
     position,
@@ -61,7 +61,7 @@ describe('the report of lost changes', () => {
     return { clock, seen, lostChanges }
   }
 
-  it('names the changes after the last one that the log has kept, once and without secrets', async () => {
+  it('lists the changes after the last one that the log has kept, once and without secrets', async () => {
     const { seen, lostChanges } = make(12)
     await lostChanges.check(tail)
     await lostChanges.check({ base: stampAt(14), transactions: [] })
@@ -76,7 +76,7 @@ describe('the report of lost changes', () => {
     expect(lostChanges.count).to.equal(1)
   })
 
-  it('lists the nodes that have registered in the lost time, unless they have left in it', async () => {
+  it('lists the nodes that have registered in the lost period, unless they also left in it', async () => {
     const { seen, lostChanges } = make(11)
     const changes = [
       { new: { name: 'new', status: 'alive', life: null } },
@@ -94,7 +94,7 @@ describe('the report of lost changes', () => {
     expect(seen.saved.map(({ nodes }) => nodes)).to.deep.equal([['new', 'older']])
   })
 
-  it('admits a gap only if the loss goes back further than the transactions in memory', async () => {
+  it('reports a gap only if the loss goes back further than the transactions in memory', async () => {
     for (const [lastKept, unknownUntil] of [
       [10, null],
       [9, 10],
@@ -131,7 +131,7 @@ describe('the report of lost changes', () => {
     })
   }
 
-  it('names the known changes first if the new copy takes long', async () => {
+  it('lists the known changes first if the new copy takes long', async () => {
     const { clock, seen, lostChanges } = make(5, 0, true)
     await lostChanges.check(tail)
     clock.advance(60_000)

@@ -66,7 +66,7 @@ const holding = (held: Partial<HeldPosition>): SponsorTerms => ({
   held: { cluster: 'cluster', stamp: stampAt(8), isEmpty: false, ...held },
 })
 
-describe('a control plane that is asked to sponsor a data plane', () => {
+describe('a control plane that is asked to sponsor (vouch for) a data plane during an outage', () => {
   it('offers its applied position, its lease, its key and its purged tables', async () => {
     const { sponsor, state } = controlPlane()
     state.keyring.active = { id: 'key' }
@@ -102,7 +102,7 @@ describe('a control plane that is asked to sponsor a data plane', () => {
       expect(sponsorships.has('data')).to.equal(false)
     })
 
-  it('needs no lease for a data plane that always starts', async () => {
+  it('needs no lease for a data plane that is configured to always start from its copy', async () => {
     const { sponsor, state } = controlPlane()
     state.receipts.leaseMs = 0
     expect(await sponsor.offer({ ...firstRun, mode: 'always' })).to.include({ leaseMs: 0 })
@@ -138,7 +138,7 @@ describe('a control plane that is asked to sponsor a data plane', () => {
     expect(await sponsor.offer(holding({ stamp: stampAt(3), seenAt: 1001 }))).to.equal(isBehind)
   })
 
-  it('accepts each name once, and only with a copy that it can prove to be of its history', async () => {
+  it('accepts each name once, and only with a copy that it can prove to be from its own log history', async () => {
     const { sponsor, sponsorships } = controlPlane()
     const accept = (copied = stampAt(9)) => sponsor.accept(firstRun, identityOf('data'), copied)
     for (const copied of [stampAt(4), stampAt(9, 'other')])
@@ -165,7 +165,7 @@ describe('a control plane that is asked to sponsor a data plane', () => {
     expect(await offerBeside(3000)).to.include('already sponsors 3000')
   })
 
-  it('gives pages of its copy until the copy fails or Postgres returns', async () => {
+  it('serves pages of its local copy until the copy fails or Postgres returns', async () => {
     const { sponsor, state } = controlPlane()
     const page = () => sponsor.page({} as never, {} as never)
     expect(await page()).to.deep.include({ value: [{ id: 'a' }] })

@@ -21,7 +21,7 @@ const ownReceipt: Receipt = {
   circumstances,
 }
 
-describe('a data plane that seeks a sponsor', () => {
+describe('a data plane that seeks a control plane to vouch for it (a sponsor)', () => {
   function dataPlane() {
     const clock = new ManualClock()
     const calls: unknown[][] = []
@@ -59,7 +59,7 @@ describe('a data plane that seeks a sponsor', () => {
     return { start, sponsor, transfer, offer, calls, clock }
   }
 
-  it('says what it has had, and adopts the download before it asks to be sponsored', async () => {
+  it('reports its previous state, and adopts the downloaded copy before it requests the sponsorship', async () => {
     const { start, calls } = dataPlane()
     expect(await start.withNewCopy(ownReceipt)).to.deep.equal({
       copyId: 'copied',
@@ -88,7 +88,7 @@ describe('a data plane that seeks a sponsor', () => {
       expect(await start.withNewCopy(undefined)).to.include({ leaseEndsAt })
     })
 
-  it('reports a refusal, and tries another control plane at most every 5 s', async () => {
+  it('reports a rejection, and tries another control plane at most every 5 s', async () => {
     const { start, sponsor, transfer, calls, clock } = dataPlane()
     sponsor.offer = async () => 'it is stopping'
     const relinksAfter = async (ms: number) => {
@@ -101,7 +101,7 @@ describe('a data plane that seeks a sponsor', () => {
     expect(await relinksAfter(5000)).to.equal(2)
   })
 
-  it('reports no refusal if it has no link', async () => {
+  it('reports no rejection if it has no link', async () => {
     const { start, sponsor, calls } = dataPlane()
     sponsor.offer = () => Promise.reject(new DatastoreAway(undefined))
     expect(await start.withNewCopy(undefined)).to.equal(undefined)
@@ -123,7 +123,7 @@ describe('a data plane that seeks a sponsor', () => {
     })
 
     for (const lack of ['its history', 'the missing events'])
-      it(`keeps its receipt beside a control plane that lacks ${lack}`, async () => {
+      it(`keeps its own receipt if the control plane lacks ${lack}`, async () => {
         const { start, sponsor, offer } = dataPlane()
         if (lack === 'its history') offer.isSameHistory = false
         else sponsor.eventsAfter = async () => ({ events: [] })
@@ -132,7 +132,7 @@ describe('a data plane that seeks a sponsor', () => {
         expect(start.sponsorName).to.equal(undefined)
       })
 
-    it('drops its old registration once it has a new name, even if it is refused', async () => {
+    it('drops its old registration once it has a new name, even if it is rejected', async () => {
       const { start, sponsor } = dataPlane()
       sponsor.accept = async () => 'it is stopping'
       expect(await start.withOwnCopy(ownReceipt)).to.deep.equal({

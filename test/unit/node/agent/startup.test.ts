@@ -46,13 +46,13 @@ describe('Startup', () => {
     'a server without memory': refused('53200'),
     'a migration that has lost its connection': migration(new DatastoreAway(new Error('reset'))),
   })) {
-    it(`waits after ${what}, as if Postgres were away`, async () => {
+    it(`waits after ${what}, as if Postgres were unreachable`, async () => {
       expect(await start('prepare', error)).to.deep.equal(['datastore-away'])
       expect(await start('register', error)).to.deep.equal(['datastore-away'])
     })
   }
 
-  it('gives up after an error that would come again', async () => {
+  it('gives up after an error that a retry would not fix', async () => {
     for (const error of [
       new TypeError('a mistake of the node'),
       migration(refused('23505')),

@@ -8,7 +8,10 @@ import { anyVariable } from '../../../support/permissive-options.ts'
 describe('UpstreamFeed', () => {
   /** Rows by table. */
   let tables: Record<string, Row[]>
-  /** What the monitor gets: upstreams with their targets and certificate, and what is removed. */
+  /**
+   * The updates that the health monitor gets: upstreams with their targets and certificate, and what is
+   * removed.
+   */
   let told: string[]
   let feed: UpstreamFeed
 
@@ -42,7 +45,7 @@ describe('UpstreamFeed', () => {
     return told
   }
 
-  it('tells all upstreams of a snapshot, and which ones are gone', () => {
+  it('reports all upstreams of a snapshot, and which ones were removed', () => {
     expect(told).to.deep.equal(['up a:1 first'])
     tables = { gateway_upstreams: [{ id: 'v', name: 'other', client_certificate: null }] }
     told = []
@@ -50,11 +53,11 @@ describe('UpstreamFeed', () => {
     expect(told).to.deep.equal(['other -', 'no u soon'])
   })
 
-  it('lets a removed upstream linger if a service changes with it', () => {
+  it('keeps a removed upstream for a while if a service changes with it', () => {
     expect(change(['upstreams', 'u', null], ['services', 's', { id: 's' }])).to.deep.equal(['no u soon'])
   })
 
-  it('tells an upstream again when it, a target or its certificate changes', () => {
+  it('reports an upstream again when it, a target or its certificate changes', () => {
     expect(change(['targets', 's', { id: 's', upstream: 'u', target: 'b:2' }])).to.deep.equal([
       'up a:1 b:2 first',
     ])
@@ -65,7 +68,7 @@ describe('UpstreamFeed', () => {
     ])
   })
 
-  it('tells an upstream again when a vault with its certificate changes', () => {
+  it('reports an upstream again when a vault with its certificate changes', () => {
     process.env.TROOP_TEST_CERTIFICATE = certificate
     try {
       change(['certificates', 'c', { id: 'c', cert: '{vault://safe/certificate}' }])
@@ -77,7 +80,7 @@ describe('UpstreamFeed', () => {
     }
   })
 
-  it('tells both upstreams of a target that moves, in one step', () => {
+  it('reports both upstreams of a target that moves, in one step', () => {
     change(['upstreams', 'v', { id: 'v', name: 'other', client_certificate: null }])
     expect(change(['targets', 't', { id: 't', upstream: 'v', target: 'a:1' }])).to.deep.equal([
       'up first',
@@ -85,11 +88,11 @@ describe('UpstreamFeed', () => {
     ])
   })
 
-  it('tells nothing about other tables', () => {
+  it('reports nothing about other tables', () => {
     expect(change(['services', 'x', { id: 'x' }], ['certificates', 'd', { id: 'd' }])).to.deep.equal([])
   })
 
-  it('tells once that an upstream and its targets are deleted', () => {
+  it('reports once that an upstream and its targets are deleted', () => {
     expect(change(['targets', 't', null], ['upstreams', 'u', null])).to.deep.equal(['no u'])
   })
 })

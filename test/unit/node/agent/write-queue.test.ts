@@ -43,7 +43,7 @@ describe('the queue of writes', () => {
     return batches.join(' ')
   }
 
-  /** Leaves the queue after the commit of two writes. */
+  /** Brings the queue to the state after a commit of two writes. */
   async function commitTwo(): Promise<void> {
     void add('a', 'b', 'c')
     await batchesAfter(() => commit.resolve())
@@ -58,13 +58,13 @@ describe('the queue of writes', () => {
     expect([await results, queue.isBusy, clock.pending]).to.deep.equal([['a'], false, 0])
   })
 
-  it('goes on as soon as the writers of the last batch are back', async () => {
+  it('commits the next batch as soon as the writers of the last batch have written again', async () => {
     await commitTwo()
     expect(await batchesAfter(() => add('d'))).to.equal('a bc')
     expect(await batchesAfter(() => add('e'))).to.equal('a bc de')
   })
 
-  it('waits only briefly for a delivery that hangs, and for writers that stay away', async () => {
+  it('waits only briefly for a delivery that hangs, and for writers that do not write again', async () => {
     await commitTwo()
     void add('d')
     expect(await batchesAfter(() => clock.advance(heldMsMax))).to.equal('a bc')
@@ -82,7 +82,7 @@ describe('the queue of writes', () => {
     expect(await add('y'.repeat(commitMax.bytes))).to.deep.equal(['RunAlone'])
   })
 
-  it('reports how long a commit has held the subjects of a write that it leaves out', async () => {
+  it('reports how long a commit has locked the rows of a write that it leaves out', async () => {
     await commitTwo()
     const results = add('!', 'd')
     await yieldToEventLoop()
@@ -91,7 +91,7 @@ describe('the queue of writes', () => {
     expect(await results).to.deep.equal(['LeftOut 700', 'd'])
   })
 
-  it('lets a write whose subject is taken run alone before its commit ends', async () => {
+  it('lets a write whose row is locked run in its own transaction before its batch has committed', async () => {
     expect(await add('taken')).to.deep.equal(['RunAlone'])
   })
 

@@ -3,7 +3,7 @@ import { yieldToEventLoop } from '../../../../src/base/event-loop.ts'
 import { headStartMs, WriteSequencer, type WriteTicket } from '../../../../src/node/agent/write-sequencer.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
-describe("the turns of a node's writes", () => {
+describe("the ordering of a node's writes to the same row", () => {
   let clock: ManualClock
   let turns: WriteSequencer
   let steps: string[]
@@ -39,14 +39,14 @@ describe("the turns of a node's writes", () => {
     return steps.splice(0).join(', ')
   }
 
-  it('hold a write until the shared commit of an earlier one has their subject', async () => {
+  it('delays a write until the shared commit of an earlier write has locked their common row', async () => {
     const shared = begin('a', 'id', 'name')
     expect(await stepsAfter(begin('b', 'name').runAlone)).to.equal('')
     expect(await stepsAfter(begin('c', 'other').runAlone)).to.equal('c asks, c locks')
     expect(await stepsAfter(shared.turn.release)).to.equal('b asks, b locks')
   })
 
-  it('let writes queue for connections at once, and give each a head start for its lock', async () => {
+  it('lets writes queue for connections at once, and gives each a head start for its lock', async () => {
     const [first, ...later] = ['a', 'b', 'c'].map((name) => begin(name, 'id'))
     expect(await stepsAfter(() => later.map((write) => write.runAlone()))).to.equal('')
     expect(await stepsAfter(() => first?.runAlone())).to.equal('a asks, a locks, b asks, c asks')
@@ -54,7 +54,7 @@ describe("the turns of a node's writes", () => {
     expect(await stepsAfter(() => later[0]?.finish())).to.equal('c locks')
   })
 
-  it('release the next write if one ends early, and forget finished writes', async () => {
+  it('releases the next write if one ends early, and forgets finished writes', async () => {
     const [first, second] = [begin('a', 'id'), begin('b', 'id')]
     second.runAlone()
     expect(await stepsAfter(first.finish)).to.equal('b asks, b locks')

@@ -11,7 +11,7 @@ describe('the user of a local command', () => {
     expect(localUser({})).to.equal(`${userInfo().username} on ${hostname()}`)
   })
 
-  it('is believed only with the token of the node', () => {
+  it('is trusted only if it is signed with the token of the node', () => {
     const signed = signUser('zoë on gw-1', 'token')
     expect(verifyUser(signed, 'token')).to.equal('zoë on gw-1')
     const renamed = signed.replace(/^[^.]+/, Buffer.from('deploy').toString('base64url'))

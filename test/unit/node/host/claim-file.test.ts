@@ -10,7 +10,7 @@ import { noKeys } from '../../../support/permissive-options.ts'
 const production = 'postgres host=db port=5432 database=troop user=app schema=gateway'
 const node = `${hostname()}_10.0.0.1:7946_0123456789abcdef0123456789abcdef`
 
-describe('the claim in a working directory', () => {
+describe('the cluster marker in a working directory', () => {
   let dir: WorkingDir
 
   beforeEach(async () => {
@@ -37,7 +37,7 @@ describe('the claim in a working directory', () => {
     file.stop()
   }
 
-  it('holds for the same database address, with any user', async () => {
+  it('is valid for the same database address, with any user', async () => {
     expect(await claimAt(production).read()).to.equal(undefined)
     await claimAt(production).write('one')
     expect(await claimAt(production.replace('=app', '=app 2')).read()).to.deep.equal({ cluster: 'one', node })
@@ -45,13 +45,13 @@ describe('the claim in a working directory', () => {
       expect(await claimAt(production.replace(part, `${part}2`)).read(), part).to.equal(undefined)
   })
 
-  it('holds for an embedded server on another port, but not in another directory', async () => {
+  it('is valid for an embedded server on another port, but not in another directory', async () => {
     await claimAt('embedded postgres on port 1 in /a').write('one')
     expect(await claimAt('embedded postgres on port 2 in /a').read()).to.include({ cluster: 'one' })
     expect(await claimAt('embedded postgres on port 1 in /b').read()).to.equal(undefined)
   })
 
-  it('is void on a clone with another host name, or without the name of the node', async () => {
+  it('is invalid on a clone with another host name, or without the name of the node', async () => {
     await claimAt(production).write('one')
     await writeFile(dir.nameFile, `other-${node}`)
     expect(await claimAt(production).read()).to.equal(undefined)

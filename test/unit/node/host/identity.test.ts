@@ -43,7 +43,7 @@ describe('the name of a node', () => {
     })
   }
 
-  it('is stored, and differs from the former one but for its lineage', async () => {
+  it('is stored, and differs from the previous name except for the lineage part', async () => {
     expect(await readOwnName(nodeOn('gw'))).to.equal(undefined)
     const first = await rename(nodeOn('gw'), '10.0.0.1:7946')
     expect(await readOwnName(nodeOn('gw'))).to.equal(first)

@@ -8,7 +8,7 @@ import { collect } from '../../../support/proxy/gateway.ts'
 const mb = 2 ** 20
 
 describe('the memory of a process', () => {
-  /** The process takes each of the sizes for a second. */
+  /** The process has each of the sizes for a second. */
   function watch(sizesMb: readonly number[]) {
     const clock = new ManualClock()
     const lines: Parameters<typeof collect>[0] = []
@@ -27,7 +27,7 @@ describe('the memory of a process', () => {
     return { saving, warnings: lines.map(({ fields }) => [fields.usedMb, fields.limitMb]) }
   }
 
-  it('is saved only near the limit', () => {
+  it('triggers memory-saving mode only near the limit', () => {
     expect(watch([90, 160, 175, 195, 150])).to.deep.equal({
       saving: ['on at 175', 'off at 150'],
       warnings: [],
@@ -41,7 +41,7 @@ describe('the memory of a process', () => {
     ])
   })
 
-  it('is blamed on other programs if they hold most of it', () => {
+  it('is attributed to other programs if they hold most of it', () => {
     const clock = new ManualClock()
     const lines: Parameters<typeof collect>[0] = []
     const memory = new ScriptedMemory(clock)

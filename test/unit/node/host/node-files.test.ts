@@ -35,7 +35,7 @@ describe('the pid file and the control file', () => {
   }
 
   for (const deleted of ['lockFile', 'pidFile', 'controlFile', 'path'] as const) {
-    it(`are written again after a deletion, and removed at the end: ${deleted}`, async () => {
+    it(`are written again after a deletion, and removed at shutdown: ${deleted}`, async () => {
       await rm(dir[deleted], { recursive: true })
       await checkOnce()
       expect((await NodeClient.find(dir.path))?.pid).equal(process.pid)
@@ -46,7 +46,7 @@ describe('the pid file and the control file', () => {
     })
   }
 
-  it('get the address later if its write fails, also in place of a file with only the id of a copy', async () => {
+  it('get the control address later if the first write fails, even replacing a file that has only the id of a copy', async () => {
     await files.withdraw()
     await mkdir(dir.controlFile)
     await files.publish(access, { clock, logger: collect(lines) })

@@ -2,10 +2,10 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { hasOwnConfiguration } from '../../../../src/node/host/own-configuration.ts'
 
-describe('the configuration that a node brings to an empty datastore', () => {
+describe('the configuration that a node provides for an empty datastore', () => {
   const brings = (text: string | undefined) => hasOwnConfiguration({ apply: [], apply_text: text })
 
-  it('counts a file with entities', async () => {
+  it('exists if a configured file has entities', async () => {
     for (const text of [
       'services:\r\n- name: a\r\n',
       '\ufeff{"consumers":[{"username":"a"}]}',
@@ -14,7 +14,7 @@ describe('the configuration that a node brings to an empty datastore', () => {
       expect(await brings(text), text).to.equal(true)
   })
 
-  it('does not count a file that has no entities or is missing', async () => {
+  it('does not exist if the file has no entities or is missing', async () => {
     for (const text of [undefined, '', '# later', '\ufeff_format_version: "3.0"\nservices: []\nroutes:\n'])
       expect(await brings(text), text).to.equal(false)
     const apply = [join(import.meta.dirname, 'missing.yml')]

@@ -7,7 +7,7 @@ import { captureLines } from '../../../../src/testing/captured-lines.ts'
 
 describe('custom plugin with the name of a shipped one', () => {
   const named = (name: string) => definePlugin({ name, phases: {} })
-  /** What a later Troop ships for routes. */
+  /** The plugins for routes that a later version of Troop ships. */
   const shipped = [...gatewayPlugins, named('newcomer')]
   const loaded = (...names: string[]) => [...kong08Plugins, ...names.map(named)]
 
@@ -24,12 +24,12 @@ describe('custom plugin with the name of a shipped one', () => {
     expect(routePlugins(kong08Plugins, shipped)).to.have.ordered.members(shipped)
   })
 
-  it('leaves routes to the plugins that 0.2.0 shipped, whose configurations are stored', () => {
+  it('does not replace, on routes, the plugins that 0.2.0 shipped, since their configurations are already stored', () => {
     const names = 'session prometheus redirect standard-webhooks proxy-cache grpc-web request-termination'
     expect(routePlugins(loaded(...names.split(' ')))).to.have.ordered.members([...gatewayPlugins])
   })
 
-  it('is logged with the plugin that routes run', () => {
+  it('is logged with a note on whether routes run the custom or the shipped plugin', () => {
     expect(logged(loaded('newcomer', 'session', 'unique'), [])).to.deep.equal([
       'newcomer: custom plugin replaces the shipped one of its name',
       'session: custom plugin runs for APIs alone: routes run the shipped one of its name',

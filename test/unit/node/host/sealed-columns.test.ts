@@ -4,7 +4,7 @@ import { commonFields, defineEntity } from '../../../../src/model/tables/define.
 import { sealedColumnsOf } from '../../../../src/node/host/sealed-columns.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 
-describe('the columns that the keyring seals', () => {
+describe('the columns that the keyring encrypts', () => {
   it("include the shipped secrets, whole configurations and the cluster's secret, but no names or counters", () => {
     const columns = sealedColumnsOf(kong08Plugins)
     expect(columns).to.deep.include({
@@ -16,7 +16,7 @@ describe('the columns that the keyring seals', () => {
     expect(columns).not.to.have.any.keys('consumers', 'gateway_consumers', 'ratelimiting_metrics')
   })
 
-  it("include only a custom plugin's secret texts, as keys if rows are found by them", () => {
+  it("include only a custom plugin's secret strings, marked as lookup keys if rows are found by them", () => {
     const secret = { type: 'string', secret: true } as const
     const badges = defineEntity({
       name: 'badges',

@@ -60,7 +60,7 @@ describe('writes of plugins', () => {
     expect(published.map(({ row, waitMs }) => [row?.custom_id, waitMs])).deep.equal([['2', 0]])
   })
 
-  it('remove the row that matches, and tell the other nodes', async () => {
+  it('remove the row that matches, and notify the other nodes', async () => {
     expect(await writer.remove(consumer, { username: 'bob' })).equal(true)
     expect(await writer.remove(consumer, { username: 'bob' })).equal(false)
     expect(names()).deep.equal(['ann 9'])
@@ -84,7 +84,7 @@ describe('writes of plugins', () => {
     expect(row.id).match(/^[0-9a-f-]{36}$/)
   })
 
-  it('resolve for an update that waits once other nodes have it', async () => {
+  it('resolve only once other nodes have the change, for an update that asks to wait', async () => {
     const { promise, resolve } = Promise.withResolvers<void>()
     publishing = promise
     const waiting = writer.update(consumer, { username: 'bob' }, {}, { waits: true }).then(() => 'bob')
@@ -100,7 +100,7 @@ describe('writes of plugins', () => {
     expect(await writer.insert(consumer, { username: 'eve' })).include({ username: 'eve' })
   })
 
-  it('exchange a row once, keep common columns, and do not publish unlogged rows', async () => {
+  it('replace a row only once, keep common columns, and do not publish unlogged rows', async () => {
     await writer.insert(code, { custom_id: '7', code: 'secret' })
     expect(published).deep.equal([])
     const give = () => writer.exchange(code, { code: 'secret' }, consumer, { username: 'eve' })

@@ -14,7 +14,7 @@ describe('SeriesTable', () => {
   const counts = (table: SeriesTable) =>
     table.read(requestsTotal).map(({ labels, numbers }) => [labels[5], numbers[0]])
 
-  it('adds up what several threads have counted since the last time', () => {
+  it('adds up what several threads have counted since the last collection', () => {
     const [all, ...workers] = [1, 2, 3].map(() => new SeriesTable(clock)) as [
       SeriesTable,
       SeriesTable,
@@ -33,7 +33,7 @@ describe('SeriesTable', () => {
     expect([...(numbers ?? [])].filter((number) => number > 0)).deep.equal([4, 12])
   })
 
-  it('counts for other when it is full, and tells how often', () => {
+  it('counts under the label "other" when it is full, and reports how often', () => {
     const table = new SeriesTable(clock, 2)
     for (const name of ['a', 'b', 'c', 'a', 'd']) table.add(requestsTotal, labels(name), 1)
     expect(counts(table)).deep.equal([
@@ -62,7 +62,7 @@ describe('SeriesTable', () => {
     ])
   })
 
-  it('begins anew with a metric whose buckets have changed', () => {
+  it('resets a metric whose buckets have changed', () => {
     const before = { name: 'waits_ms', help: 'Waits.', labels: [], bounds: [1] }
     const after = { ...before, bounds: [1, 10, 100] }
     const table = new SeriesTable(clock)
@@ -72,7 +72,7 @@ describe('SeriesTable', () => {
     expect(filled).deep.equal([[1, 50]])
   })
 
-  it('makes room by removing series that have not grown for an hour', () => {
+  it('frees space by removing series that have not grown for an hour', () => {
     const table = new SeriesTable(clock, 2)
     table.add(requestsTotal, labels('a'), 1)
     clock.advance(1_800_000)

@@ -107,7 +107,7 @@ describe('metrics of single APIs', () => {
     expect(counting.answers).to.deep.equal({ 'name-of-a': { 200: 1 }, other: { 200: 1 } })
   })
 
-  it('end with the API: its counts move to the others, and the next oldest gets the slot', () => {
+  it('end with the API: its counts move to the label "other", and the next oldest gets the slot', () => {
     counting.seed(api('a', 1), api('b', 2), api('d', 4), api('c', 3))
     for (const id of ['a', 'b', 'c', 'd']) counting.answer(0, id)
     counting.patch('a', null)
@@ -150,7 +150,7 @@ describe('metrics of single APIs', () => {
     })
   })
 
-  it('survive a worker', () => {
+  it('survive the replacement of a worker', () => {
     counting.seed(api('a'))
     counting.answer(0, 'a')
     counting.replace(0)
@@ -158,13 +158,13 @@ describe('metrics of single APIs', () => {
     expect(counting.answers['name-of-a']).to.deep.equal({ 200: 2 })
   })
 
-  it('distinguish an API with the label of the others', () => {
+  it('keep an API that is named "other" apart from the combined series', () => {
     counting.seed(api('a', 1, 'other'), api('b', 2, ''))
     for (const id of ['a', 'b', 'c']) counting.answer(0, id)
     expect(counting.answers).to.deep.equal({ a: { 200: 1 }, b: { 200: 1 }, other: { 200: 1 } })
   })
 
-  it('sum up to all counted requests, and the others never fall', () => {
+  it('sum up to all counted requests, and the combined series never decreases', () => {
     const ids = ['a', 'b', 'c', 'd', 'e']
     const totals = () =>
       [...counting.series.read()].map(([name, counts]) => {

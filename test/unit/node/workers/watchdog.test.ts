@@ -84,13 +84,13 @@ describe('the watchdog of the workers', () => {
     expect(stuck.map(({ ran }) => ran)).to.deep.equal([false])
   })
 
-  it('works without thread times of the system', () => {
+  it('works if the OS reports no CPU time per thread', () => {
     Object.assign(thread, { loops: false, tells: false })
     pass(5600)
     expect(stuck.map(({ ran }) => ran)).to.deep.equal([undefined])
   })
 
-  it('does not blame a thread without CPU time', () => {
+  it('does not blame a thread that gets no CPU time', () => {
     Object.assign(thread, { loops: false, doing: 'queues' })
     pass(60_000)
     expect(stuck).to.deep.equal([])
@@ -99,7 +99,7 @@ describe('the watchdog of the workers', () => {
     expect(stuck).to.have.length(1)
   })
 
-  it('does not blame a thread while the process was stopped or the agent blocked', () => {
+  it('does not blame a thread while the process was stopped or the main thread blocked', () => {
     thread.loops = false
     pass(3000)
     // The timer is an hour late, so all threads seem to have blocked.
@@ -128,7 +128,7 @@ describe('the watchdog of the workers', () => {
     expect(stuck).to.have.length(2)
   })
 
-  it('accepts a new limit while it runs, also none', () => {
+  it('accepts a new limit while it runs, including no limit', () => {
     thread.loops = false
     watchdog.setLimit(0)
     pass(60_000)

@@ -17,7 +17,7 @@ describe('an unhandled error', () => {
   const inScope = (error: unknown) => runInScope(plugin, () => culpritOf(error, true))
   before(() => loadInScope('./custom.ts', async () => plugin))
 
-  it('belongs to the plugin that began the work', async () => {
+  it('is attributed to the plugin that began the work', async () => {
     const given = await handOver(Promise.reject(thrownAt(own('datastore/rows/store.ts')))).catch(
       (error) => error,
     )
@@ -33,14 +33,14 @@ describe('an unhandled error', () => {
     for (const error of errors) expect(inScope(error)).deep.equal({ plugin: 'custom' })
   })
 
-  it("is Troop's if it comes from Troop's own work, even if a plugin began that", () => {
+  it("is attributed to Troop if it comes from Troop's own work, even if a plugin began that", () => {
     expect(inScope(thrownAt(own('base/json.ts'), own('catalog/apply.ts')))).equal(undefined)
     expect(inScope(thrownAt('/node_modules/pg/client.js', own('event-log/follower.ts')))).equal(undefined)
     for (const path of ['base/rpc/rpc.ts', 'plugins/shipped/acl/acl.ts'])
       expect(inScope(thrownAt(own(path))), path).equal(undefined)
   })
 
-  it("is Troop's outside of a plugin's work, except for a rejection in a change of a body", () => {
+  it("is attributed to Troop outside of a plugin's work, except for a rejected promise in a body transformation", () => {
     expect(inScope(thrownAt(own('../dist/chunks/without-map.js')))).equal(undefined)
     expect(culpritOf(thrownAt('node:net'), true)).equal(undefined)
     expect(culpritOf(thrownAt(file, own('catalog/apply.ts')), true)).equal(undefined)

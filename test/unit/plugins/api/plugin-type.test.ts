@@ -52,7 +52,7 @@ describe('the schema of a custom plugin', () => {
     expect(config).deep.equal({ ...values, token: config.token })
   })
 
-  it('converts the texts of forms', async () => {
+  it('converts the strings of forms', async () => {
     const limits = { a: { most: '3' } }
     const config = await prepare({ name: 'masking', config: { words: 'a', limits } }, true)
     expect(config).deep.include({ words: ['a', 'x'], limits: { a: { most: 3 } } })
@@ -67,17 +67,17 @@ describe('the schema of a custom plugin', () => {
     [{ words: ['a'], side: 'left' }, { '@entity': ['no stars on the left'] }],
   ]
   for (const [config, fields] of faults)
-    it(`refuses ${JSON.stringify(config)}`, async () => {
+    it(`rejects ${JSON.stringify(config)}`, async () => {
       expect(await prepare({ name: 'masking', config })).deep.equal({ config: fields })
     })
 
-  it('refuses consumers for a plugin that runs before they are known', async () => {
+  it('rejects a per-consumer configuration for a plugin that runs before they are known', async () => {
     const consumer = { id: systemRandom.uuid() }
     const fields = await prepare({ name: 'masking', consumer, config: { words: ['a'] } })
     expect(fields).deep.equal({ consumer: 'value must be null' })
   })
 
-  it('refuses a plugin whose rows belong to consumers of APIs', async () => {
+  it('rejects a plugin whose rows belong to Kong 0.8 consumers', async () => {
     expect(await prepare({ name: 'badges' })).deep.equal({
       name: 'this plugin stores data for the consumers of APIs, so it only works with APIs',
     })

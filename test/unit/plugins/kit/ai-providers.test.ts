@@ -35,8 +35,8 @@ async function callOf(config: JsonObject, body: JsonObject = {}) {
   return providerCall(valid, { routeType: valid.route_type, body: { messages: [], ...body }, path: '/own' })
 }
 
-describe('the providers of models', () => {
-  it('have their addresses', async () => {
+describe('the AI model providers', () => {
+  it('are called at their default URLs', async () => {
     const preserve = { route_type: 'preserve' }
     const cases: [JsonObject, string][] = [
       [llm('openai'), 'api.openai.com/v1/chat/completions'],
@@ -55,7 +55,7 @@ describe('the providers of models', () => {
     for (const [config, url] of cases) expect((await callOf(config)).url.href).equal(`https://${url}`)
   })
 
-  it("get the key of Kong's configuration as a bearer, where OpenAI's format wants one", async () => {
+  it("get the key of Kong's configuration as a bearer token, where OpenAI's format requires one", async () => {
     const auth = { param_name: 'key', param_value: 'k', param_location: 'query' }
     expect(await callOf(llm('gemini', {}, { auth }))).nested.include({
       'headers.authorization': 'Bearer k',
@@ -64,7 +64,7 @@ describe('the providers of models', () => {
     expect((await callOf(llm('gemini', {}, { auth, route_type: 'preserve' }))).url.search).equal('?key=k')
   })
 
-  it("get a client's version of Azure's API only if it is newer", async () => {
+  it("get a client's version of Azure's API only if it is newer than the configured one", async () => {
     const { model } = await complete(llm('azure'))
     const queryFor = (version: string) =>
       providerUrl(model, { routeType: 'preserve', query: [['api-version', version]] }).search
@@ -74,7 +74,7 @@ describe('the providers of models', () => {
     ])
   })
 
-  it('get no members that they refuse', async () => {
+  it('get no request fields that they would reject', async () => {
     const namesFor = async (config: JsonObject) =>
       Object.keys(
         JSON.parse(String((await callOf(config, { stream_options: {}, max_completion_tokens: 5 })).body)),
@@ -115,7 +115,7 @@ describe('the providers of models', () => {
       expect(await complete({ prompt: 'a', llm: own }, name)).nested.property(`llm.${url}`, moved)
   })
 
-  it('are refused with a way around, if Troop cannot call them', async () => {
+  it('are rejected with a suggested workaround if Troop cannot call them', async () => {
     const { model } = llm('mistral', { mistral_format: 'ollama' })
     const cases: [JsonObject, RegExp, string?][] = [
       [llm('llama2', { llama2_format: 'raw', upstream_url: 'http://l.test' }), /raw format: set/],
@@ -145,7 +145,7 @@ describe('the providers of models', () => {
       expect(await complete(config, name).catch(String)).match(reason)
   })
 
-  it('get a warning where Kong would translate', async () => {
+  it('get a warning where Kong would translate the request format', async () => {
     expect(pluginWarnings(aiProxy, await complete(llm('anthropic'))).join()).include(
       'not recommend for production',
     )
@@ -155,7 +155,7 @@ describe('the providers of models', () => {
     expect(pluginWarnings(aiProxy, await complete(llm('openai')))).deep.equal([])
   })
 
-  it('cannot show a key by cutting it into chunks', async () => {
+  it('cannot leak an API key by splitting it across chunks', async () => {
     const filter = new KeyFilter([await complete(llm('openai'))])
     const bytes = Buffer.from('é sk-sk-sk-secret, sk-s')
     for (let size = 1; size <= bytes.length; size++) {
@@ -164,7 +164,7 @@ describe('the providers of models', () => {
     }
   })
 
-  it('are redacted in a successful response of an unknown form, unless they are a word', async () => {
+  it('have their API keys redacted in a successful response of an unknown format, unless a key is a plain word', async () => {
     const filter = new KeyFilter([await complete(llm('openai'))])
     filter.add(['anything'])
     const long = 'a'.repeat(17_000)
@@ -191,7 +191,7 @@ describe('the providers of models', () => {
     }
   })
 
-  it('are redacted in the errors of a successful response alone, however it is split', async () => {
+  it('have their API keys redacted only in the error parts of a successful response, however it is split', async () => {
     const filter = new KeyFilter([await complete(llm('openai'))])
     const answer = '{"content":[{"text":"é sk-sk-secret","input":{"error":"sk-sk-secret"}}]}'
     const bodies: Record<string, (key: string) => string> = {

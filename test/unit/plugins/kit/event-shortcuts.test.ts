@@ -1,4 +1,5 @@
-// The AI plugins skip work for common events and chunks. These tests compare each shortcut with the full way.
+// The AI plugins skip work for common events and chunks. These tests compare each shortcut with the full code
+// path.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { KeyFilter } from '../../../../src/plugins/kit/ai/key-filter.ts'
@@ -52,7 +53,7 @@ async function outputsOf(pipe: Pipe, chunks: Buffer[]): Promise<string[]> {
   return [...outputs, output]
 }
 
-/** A single byte is never a whole event, so it takes no shortcut. */
+/** A single byte is never a complete event, so it takes no shortcut. */
 function passesLikeSingleBytes(pipe: Pipe, numRuns: number): Promise<void> {
   const property = fc.asyncProperty(streams, async (stream) => {
     const full = await outputsOf(pipe, bytesOf(stream))
@@ -65,7 +66,7 @@ function passesLikeSingleBytes(pipe: Pipe, numRuns: number): Promise<void> {
   return fc.assert(property, { numRuns })
 }
 
-function readingOf(chunks: Buffer[]): unknown[] {
+function parsedEventsOf(chunks: Buffer[]): unknown[] {
   const reader = new UsageReader(true)
   for (const chunk of chunks) reader.write(chunk)
   reader.flush()
@@ -97,9 +98,9 @@ describe('the shortcuts for server-sent events', () => {
   itHolds('count the same tokens, wherever a chunk ends', 100, (numRuns) => {
     const property = fc.property(streams, (stream) => {
       // A comment that is not ASCII makes the reader decode the event and search all its lines.
-      const full = readingOf([Buffer.from(String(stream).replaceAll('data:', ': é\ndata:'))])
+      const full = parsedEventsOf([Buffer.from(String(stream).replaceAll('data:', ': é\ndata:'))])
       for (let cut = 0; cut < stream.length; cut++)
-        expect(readingOf([stream.subarray(0, cut), stream.subarray(cut)])).deep.equal(full)
+        expect(parsedEventsOf([stream.subarray(0, cut), stream.subarray(cut)])).deep.equal(full)
     })
     fc.assert(property, { numRuns })
   })

@@ -39,7 +39,7 @@ describe('readMessages', () => {
     ])
   })
 
-  it('asks for room for a whole message, and for its inflated copy', async () => {
+  it('reserves memory for a complete message, and for its inflated copy', async () => {
     const sizes: number[] = []
     const hold = { ...uncountedHold, need: (bytes: number) => void sizes.push(bytes) }
     const plain = frame(Buffer.alloc(1000))
@@ -48,7 +48,7 @@ describe('readMessages', () => {
     expect(sizes).deep.equal([5, 1005, 5, 2000])
   })
 
-  it('refuses incomplete, unreadable and large messages', async () => {
+  it('rejects incomplete, unreadable and large messages', async () => {
     const faultOf = (bytes: Buffer) => read(bytes).then(String, (error: Error) => error.message)
     expect(await faultOf(frame(Buffer.from('abc')).subarray(0, 7))).equal('the last message is incomplete')
     expect(await faultOf(frame(Buffer.from('abc'), 1))).include('got identity')

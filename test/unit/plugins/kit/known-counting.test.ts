@@ -12,7 +12,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { ModelStore } from '../../../support/limits/model-store.ts'
 import { until } from '../../../support/wait.ts'
 
-describe("a node's known counts", () => {
+describe('the rate limit counts that a node remembers from the store', () => {
   const ask = { table: 'table', api: 'api', identifier: 'ada', limits: { second: 2 } }
   const quota = { ...ask, limits: { hour: 10 } }
   const windowAsk = { key: 'ada', windows: [{ seconds: 1, limit: 2 }], slides: false }
@@ -20,7 +20,7 @@ describe("a node's known counts", () => {
   let store: ModelStore
   let buffer: SharedArrayBuffer
   let worker: ReturnType<typeof workerOf>
-  /** Resolves to false if the store is away. */
+  /** Resolves to false if the store is unreachable. */
   let isUp: boolean | Promise<boolean>
 
   const count: CountBatch = async (requests) => {
@@ -78,7 +78,7 @@ describe("a node's known counts", () => {
         expect([await passedOf(3, () => take(other)), await passedOf(3, () => take())]).deep.equal([1, 0])
       })
 
-      it("refuse by another worker's debts although the store has room", async () => {
+      it("reject a request because of another worker's unsent counts, although the store has quota left", async () => {
         isUp = false
         expect(await passedOf(2, () => take())).equal(2)
         isUp = true
@@ -131,7 +131,7 @@ describe("a node's known counts", () => {
     expect([await passed(), await passed()]).deep.equal([8, 0])
   })
 
-  it('notice a reset although the next request brings the count back to its former value', async () => {
+  it('notice a reset although the next request brings the count back to its previous value', async () => {
     await worker.counting.take(quota)
     store.clear()
     await worker.counting.take(quota)
@@ -139,7 +139,7 @@ describe("a node's known counts", () => {
     expect(await passedOf(20, () => worker.counting.take(quota))).equal(9)
   })
 
-  it('drop the debts of a worker that has ended, so that a reset frees the whole limit', async () => {
+  it('drop the unsent counts of a worker that has exited, so that a reset frees the whole limit', async () => {
     const ahead = { ...quota, ahead: true }
     await worker.counting.take(ahead)
     expect(await passedOf(20, () => worker.counting.take(ahead))).equal(9)
@@ -149,7 +149,7 @@ describe("a node's known counts", () => {
     expect(await passedOf(20, () => next.counting.take(quota))).equal(10)
   })
 
-  it('restore the debts that a reload could not pay', async () => {
+  it('restore the unsent counts that could not be flushed at a reload', async () => {
     isUp = false
     expect(await passedOf(4, () => worker.counting.take(quota))).equal(4)
     await worker.counters.stop()
@@ -186,7 +186,7 @@ describe("a node's known counts", () => {
   describe('of reservations', () => {
     const tokens = { ...quota, cost: 8 }
 
-    it('are not restored', async () => {
+    it('are not restored after the store has lost them', async () => {
       const reserved = { key: 'ada', windows: [{ seconds: 30, limit: 99 }], slides: true, isTransient: true }
       await worker.counting.takeWindows({ ...reserved, cost: 8 })
       store.restartEmpty()

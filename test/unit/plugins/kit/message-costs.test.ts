@@ -7,7 +7,7 @@ import { protobufMessages, recordOf } from '../../../support/base/large-bodies.t
 import { itHolds } from '../../../support/property.ts'
 import { root } from '../../../support/sources.ts'
 
-describe('the cost of decoding a message', () => {
+describe('the estimated memory cost of decoding a message', () => {
   let method: JsonMethod
   before(async () => {
     const methods = await readMethods(join(root, 'test/support/plugins/records.proto'))
@@ -58,7 +58,7 @@ describe('the cost of decoding a message', () => {
     )
   })
 
-  it('takes a million nested groups', () => {
+  it('handles a million nested groups', () => {
     expect(decodingCost(method.input, Buffer.alloc(1_000_000, 0x43))).to.be.above(1_000_000)
   })
 

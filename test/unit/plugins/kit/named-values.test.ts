@@ -13,7 +13,7 @@ describe('bodyReader', () => {
     expect(valuesIn('application/jsonl', '{"a":"1"}')).equal(undefined)
   })
 
-  it('reads a form whose parameters name another type', () => {
+  it('reads a form whose content type parameters mention another type', () => {
     expect(valuesIn('application/x-www-form-urlencoded; application/json', 'a=1')).deep.equal(['1'])
   })
 })

@@ -7,7 +7,7 @@ import { removeSecretParameters } from '../../../../src/plugins/kit/secret-links
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 
 describe('the vault values of a request', () => {
-  it("leave each part of the log record before other edits run, also a later plugin's longer value", () => {
+  it("are removed from each part of the log record before other edits run, including a later plugin's longer value", () => {
     const ownEdit = () => {}
     const request = { recordEdits: [ownEdit] } as unknown as NotedRequest
     noteSecrets(request, ['hush'])
@@ -48,7 +48,7 @@ describe("the links in a service's response", () => {
     expect(locationOf('/?key=eu', 'key=eu', 'eu', '/?key=us')).to.equal('/')
   })
 
-  it('have a mask for a value of 8 characters in any other place', () => {
+  it('have a secret value of at least 8 characters masked anywhere else in the URL', () => {
     expect(locationOf('/12345678', 'key=12345678', '12345678')).to.equal('/REDACTED')
     expect(locationOf('/1234567', 'key=1234567', '1234567')).to.equal('/1234567')
   })
@@ -64,7 +64,7 @@ describe("the links in a service's response", () => {
     expect(locationOf('/#key=eu', 'key=eu', 'eu')).to.equal('/#key=eu')
   })
 
-  it('keep their spelling and place if they have no secret', () => {
+  it('keep their spelling and position if they have no secret', () => {
     for (const query of ['key=eu', undefined])
       expect(Object.keys(cleaned('/?a=1', query, 'eu').toObject())).to.deep.equal(['location', 'other'])
   })

@@ -17,7 +17,7 @@ function chunksOf(body: string, size: number): Buffer[] {
   )
 }
 
-/** @param response  a list stands for the events of a stream */
+/** @param response  a list represents the events of a stream */
 function measure(
   response: JsonObject | JsonObject[],
   chunkBytes = 1,
@@ -39,7 +39,7 @@ function measure(
   return meter
 }
 
-describe('the meter of tokens', () => {
+describe('the AI token meter', () => {
   const model = 'modèle'
   const exact = { promptTokens: 30, completionTokens: 7, totalTokens: 37, isEstimated: false }
   const ofChat = { model, usage: { prompt_tokens: 30, completion_tokens: 7, details: { cached_tokens: 9 } } }
@@ -67,7 +67,7 @@ describe('the meter of tokens', () => {
   }
 
   for (const [name, responses] of Object.entries(shapes))
-    it(`reads the usage of ${name}, whole and streamed, wherever chunks end`, () => {
+    it(`reads the usage of ${name}, buffered and streamed, wherever chunks end`, () => {
       for (const size of [1, 7, 1000])
         for (const one of responses) expect(measure(one, size)).deep.include({ usage: exact, model })
     })
@@ -78,11 +78,11 @@ describe('the meter of tokens', () => {
       expect(measure(one, 50_000).usage).deep.equal(exact)
   })
 
-  it('adds the pieces since the last report to a stream that breaks off', () => {
+  it('adds an estimate for the text since the last usage report if a stream is truncated', () => {
     expect(measure(begun).usage).include({ totalTokens: 32, isEstimated: true })
   })
 
-  it('charges the whole reservation for an answer with neither text nor valid usage', () => {
+  it('charges the whole reservation for a completion with neither text nor valid usage', () => {
     expect(measure({ usage: { prompt_tokens: -1, completion_tokens: '2' } }).usage).include({
       promptTokens: 16,
       completionTokens: 100,
@@ -111,12 +111,12 @@ describe('the meter of tokens', () => {
     expect(measure(answerOf(99_000), 50_000).usage).include({ completionTokens: 100 })
   })
 
-  it('charges the limit of an answer that is generated in the background', () => {
+  it('charges the token limit of a completion that is generated in the background', () => {
     const queued = { status: 'queued', usage: null, metadata: { text: 'a' } }
     expect(measure(queued, 9, { input: 'a', background: true }).usage).include({ completionTokens: 100 })
   })
 
-  it('charges no answer for a stream that has only an error', () => {
+  it('charges no completion tokens for a stream that has only an error', () => {
     expect(measure([{ error: { message: 'busy' } }]).usage).include({ completionTokens: 0 })
   })
 
@@ -146,7 +146,7 @@ describe('the meter of tokens', () => {
     expect(measure([piece, piece]).usage).include({ totalTokens: 32, isEstimated: true })
   })
 
-  it('takes a usage of zeros for no report', () => {
+  it('treats a usage of zeros as not reported', () => {
     const usage = { prompt_tokens: 0, completion_tokens: 0, total_tokens: 0 }
     const piece = { choices: [{ delta: { content: 'Hi' } }], usage }
     expect(measure([piece, ofChat, { usage }]).usage).deep.equal(exact)
@@ -155,7 +155,7 @@ describe('the meter of tokens', () => {
     expect(queued.usage).include({ completionTokens: 100 })
   })
 
-  it('takes no tool for an image', () => {
+  it('does not mistake a tool definition for an image', () => {
     expect(estimatePrompt({ tools: [{ type: 'file', description: 'x'.repeat(9000) }] }).tokens).above(3000)
   })
 
@@ -171,7 +171,7 @@ describe('the meter of tokens', () => {
     expect(estimatePrompt({ prompt: [1, 'x'.repeat(9000)] }).tokens).above(3000)
   })
 
-  it('tells encrypted reasoning from the rest of a prompt', () => {
+  it('distinguishes encrypted reasoning from the rest of a prompt', () => {
     const opaque = 'x'.repeat(300)
     const content: JsonObject[] = [
       { type: 'thinking', thinking: opaque, signature: opaque },
@@ -195,7 +195,7 @@ describe('the meter of tokens', () => {
       }
   })
 
-  it('limits an answer under the name of its format', () => {
+  it("sets the completion limit in the field that the request's format uses", () => {
     const cases: [string, JsonObject, JsonObject][] = [
       ['/v1/chat/completions', { ...chat, n_predict: 99 }, { max_tokens: 9, n_predict: 9 }],
       ['/v1/chat/completions', { ...chat, model: 'o3' }, { max_completion_tokens: 9 }],

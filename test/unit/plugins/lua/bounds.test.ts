@@ -34,7 +34,7 @@ const endless = {
     'local t = {} for _ = 1, 60 do t = { t, t } end host.echo(t)',
 }
 
-describe('the bounds of Lua', () => {
+describe('the resource limits of Lua', () => {
   let lua: LuaBench
 
   before(() => {
@@ -42,7 +42,7 @@ describe('the bounds of Lua', () => {
   })
 
   for (const [name, source] of Object.entries(endless)) {
-    it(`end ${name}, and leave the runtime usable`, async () => {
+    it(`stop ${name}, and leave the runtime usable`, async () => {
       expect(await lua.failureOf(source)).to.deep.include({
         bound: 'instructions',
         place: { chunk: 'code', line: 1 },
@@ -52,25 +52,25 @@ describe('the bounds of Lua', () => {
     })
   }
 
-  it('end recursion through C functions with an error', async () => {
+  it('stop recursion through C functions with an error', async () => {
     const source = 'local function f() table.sort({ 1, 2 }, f) end f()'
     expect((await lua.failureOf(source)).message).to.include('stack overflow')
     expect(lua.runtime.exhausted).to.equal(false)
   })
 
-  it('leave nothing to do for a finalizer or an empty repetition', async () => {
+  it('cannot be bypassed by a finalizer or by repeating an empty string', async () => {
     const source = `setmetatable({}, { __gc = function() ${forever} end }) return (""):rep(2^50)`
     expect(await lua.run(source)).to.deep.equal([''])
     expect(lua.runtime.collectGarbage()).to.be.below(memoryBytes)
   })
 
-  it('end a loop that copies much data by its processor time', async () => {
+  it('stop a loop that copies much data at the CPU time limit', async () => {
     const timed = new LuaBench({ bounds: { instructions: Infinity, cpuMs: 10 } })
     const { bound } = await timed.failureOf('local text = ("x"):rep(1e5) while true do text:upper() end')
     expect(bound).to.equal('time')
   })
 
-  it('refuse more memory, and free it for the next call', async () => {
+  it('deny memory beyond the limit, and free it for the next call', async () => {
     for (const source of ['local _ = ("x"):rep(2^30)', 'local s = "x" while true do s = s .. s end']) {
       expect((await lua.failureOf(source)).bound).to.equal('memory')
       expect(await lua.run('return #("x"):rep(2^21)')).to.deep.equal([2 ** 21])
@@ -85,7 +85,7 @@ describe('the bounds of Lua', () => {
     expect(leaking.runtime.exhausted).to.equal(true)
   })
 
-  it('refuse an argument that is larger than the memory', async () => {
+  it('reject an argument that is larger than the memory', async () => {
     const small = new LuaBench({ bounds: { memoryBytes } })
     expect((await small.failureOf('return 1', Buffer.alloc(memoryBytes))).bound).to.equal('memory')
   })

@@ -13,7 +13,7 @@ const record = {
 }
 
 describe('custom_fields_by_lua', () => {
-  // The subset uses nothing of the host.
+  // The subset of Lua that runs without a runtime needs nothing from the host.
   const recordText = recordTextFor({} as PluginHost)
   const set = (fields: { [name: string]: string }): JsonObject =>
     JSON.parse(recordText(record, { custom_fields_by_lua: fields }))
@@ -21,7 +21,7 @@ describe('custom_fields_by_lua', () => {
 
   // integration/plugins/lua/lua-subsets.test.ts has the getters, which need a request.
   for (const [lua, value] of subsetFields.filter(([lua]) => !lua.includes('kong.')))
-    it(`understands ${lua.trim()}`, () => {
+    it(`evaluates ${lua.trim()}`, () => {
       expect(check(lua)).equal(undefined)
       expect(set({ mine: lua })).deep.equal({ ...record, mine: value })
     })
@@ -35,7 +35,7 @@ describe('custom_fields_by_lua', () => {
     expect(changed).deep.equal({ request: { method: 'GET', uri: '/a?b=1' }, response: record.response })
   })
 
-  it('descends at dots, but not at those behind a backslash', () => {
+  it('nests fields at dots, but not at dots that a backslash escapes', () => {
     const changed = set({ 'request.team.name': 'return "red"', 'a\\.b': 'return 1', 'no.such': 'return nil' })
     expect(changed).deep.equal({ ...record, request: { ...record.request, team: { name: 'red' } }, 'a.b': 1 })
   })
@@ -46,7 +46,7 @@ describe('custom_fields_by_lua', () => {
     expect(record.request.method).equal('GET')
   })
 
-  it('refuses Lua that does not compile, with its line', () => {
+  it('rejects Lua that does not compile, with its line', () => {
     for (const lua of ['x', 'return (', 'returnnil']) expect(check(lua), lua).instanceOf(Fault)
     expect(String(check('local a\nreturn (')?.values)).to.include('line 2: ')
   })

@@ -31,7 +31,7 @@ describe('LuaSocket', () => {
     expect(await run(source)).to.deep.equal(['ä', 404, 'a, b', 'HTTP/1.1 404 Not Found'])
   })
 
-  it('posts a form, with the login of the URL', async () => {
+  it('posts a form, with the credentials in the URL', async () => {
     await run('http.request(url:gsub("//", "//a:b@") .. "/p?q#f", "x=1")')
     expect(upstream.seen.at(-1)).to.include({ method: 'POST', url: '/p?q', body: 'x=1' })
     expect(upstream.seen.at(-1)?.headers).to.include({
@@ -40,7 +40,7 @@ describe('LuaSocket', () => {
     })
   })
 
-  it('takes a table with a port, a source and a sink of the global ltn12', async () => {
+  it('accepts a table with a port, a source and a sink of the global ltn12', async () => {
     const [ok, body] = await run(`local chunks = {}
       return http.request { url = url, port = port, method = "PUT", source = ltn12.source.string("abc"), sink = ltn12.sink.table(chunks) },
         table.concat(chunks)`)
@@ -49,7 +49,7 @@ describe('LuaSocket', () => {
     expect(other.seen.at(-1)?.method).to.equal('PUT')
   })
 
-  it('follows five redirects, and none for a POST or if told so', async () => {
+  it('follows five redirects, and none for a POST or if redirects are turned off', async () => {
     upstream.answer = ({ url }, response) => response.writeHead(302, { location: `${url}x` }).end()
     const source = `local function last(...) return select(3, http.request(...)).location end
       return last(url), last(url, "a=1"), last { url = url, redirect = false }`
@@ -84,7 +84,7 @@ describe('LuaSocket', () => {
     ])
   })
 
-  it('verifies a certificate unless told not to, and follows no redirect out of TLS', async () => {
+  it('verifies a certificate unless that is turned off, and follows no redirect out of TLS', async () => {
     const server = createServer({ cert: certificate, key: certificateKey }, (_, response) =>
       response.writeHead(302, { location: other.url }).end(),
     )
@@ -99,7 +99,7 @@ describe('LuaSocket', () => {
     }
   })
 
-  it('has the time, but neither raw sockets nor proxies', async () => {
+  it('provides the current time, but neither raw sockets nor proxies', async () => {
     expect(await run('return require("socket").gettime()')).to.deep.equal([lua.clock.now() / 1000])
     expect(String(await run('return pcall(function() require("socket").tcp() end)'))).to.include(
       'no raw sockets',

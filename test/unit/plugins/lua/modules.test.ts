@@ -53,7 +53,7 @@ describe('the modules of Lua', () => {
       expect(await lua.run(source, '[1234567890123456,0.1]')).to.deep.equal(['[1234567890123456,0.1]'])
     })
 
-    it('refuses a text that is nested too deeply', async () => {
+    it('rejects JSON that is nested too deeply', async () => {
       const [, reason] = await lua.run('return require("cjson.safe").decode(("["):rep(1e5))')
       expect(reason).to.equal('Found too many nested data structures (1001) at character 1001')
     })
@@ -76,7 +76,7 @@ describe('the modules of Lua', () => {
       ])
     })
 
-    it('says why a text is no token', async () => {
+    it('reports why a string is not a token', async () => {
       const unsigned = `${Buffer.from('{"alg":"none"}').toString('base64url')}.e30.`
       expect(await lua.run(`${parser} return parser:new(text)`, 'a.b')).to.deep.equal([
         undefined,
@@ -88,12 +88,12 @@ describe('the modules of Lua', () => {
       ])
     })
 
-    it('does not take a public key as a shared secret', async () => {
+    it('does not accept a public key as a shared secret', async () => {
       const source = `${parser} return parser:new(text):verify_signature(key)`
       expect(await lua.run(source, await tokenOf({}, String(curvePem)), curvePem)).to.deep.equal([false])
     })
 
-    it('takes a public key in DER for a key, and not for a shared secret', async () => {
+    it('treats a public key in DER as a key, and not as a shared secret', async () => {
       const key = new X509Certificate(rsaCertificate).publicKey
       const verify = `${parser} return parser:new(text):verify_signature(parser:base64_decode(key))`
       const signed = (alg: string) => `${Buffer.from(JSON.stringify({ alg })).toString('base64url')}.e30`
@@ -194,7 +194,7 @@ describe('the modules of Lua', () => {
       expect(await lua.run(source)).to.deep.equal(['753928fe53233761463a45fa9602972e', 'hello', undefined])
     })
 
-    it('encrypts with a given key and IV, and refuses a wrong or short tag', async () => {
+    it('encrypts with a given key and IV, and rejects a wrong or short tag', async () => {
       const [key, iv] = ['k'.repeat(32), 'i'.repeat(12)]
       const source = `${hex} local key, iv = ...
         local aes = require "resty.aes"

@@ -49,7 +49,7 @@ describe("the members of Kong's PDK @slow", () => {
     ['a plugin', () => undefined],
     ['a snippet', undefined],
   ] as const)
-    it(`exist for ${code}, or the check says why not`, () => {
+    it(`exist for ${code}, or the plugin check explains why not`, () => {
       const context = new LuaThread({ ...host, lua: luaOptions() }).context(
         { name: 'a', modules },
         'configure',
@@ -66,7 +66,7 @@ describe("the members of Kong's PDK @slow", () => {
         }
     })
 
-  it('names a setting that kong.configuration lacks', () => {
+  it('report a setting that kong.configuration lacks', () => {
     expect(warnOfLua('return kong.configuration.role, kong.configuration.pg_password')).to.equal(
       'Troop does not support kong.configuration.pg_password',
     )

@@ -69,12 +69,12 @@ describe('resty.http', () => {
     ])
   })
 
-  it('refuses a response that is too large to hold', async () => {
+  it('rejects a response that is too large to hold', async () => {
     upstream.answer = (_, response) => response.end(Buffer.alloc(8 * 2 ** 20 + 1))
     expect((await run('return client:request_uri(url)'))[1]).to.include('proxy.held_body_max')
   })
 
-  it('verifies the server unless it is told not to', async () => {
+  it('verifies the server unless that is turned off', async () => {
     const server = createServer({ cert: certificate, key: certificateKey }, (_, response) =>
       response.end('secure'),
     )

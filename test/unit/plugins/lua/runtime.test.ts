@@ -55,7 +55,7 @@ describe('the Lua runtime', () => {
       expect(lua.runtime.call(echo, values, lua.context)).to.deep.equal(values)
     })
 
-    it('copies nested tables, and tells null from nil', async () => {
+    it('copies nested tables, and distinguishes null from nil', async () => {
       const data = { list: [1, 2.5, 'a'], nothing: null, inner: { yes: true } }
       expect(await lua.run('return test.host.echo(..., nil, "ä")', data)).to.deep.equal([
         data,
@@ -64,7 +64,7 @@ describe('the Lua runtime', () => {
       ])
     })
 
-    it('passes a held table as itself', async () => {
+    it('passes a table that the host holds by reference', async () => {
       const table = lua.runtime.hold({ count: 1 })
       const count =
         'local t = ... t.count = t.count + 1 return t.count, test.host.echo(test.host.hold(t)) == t'
@@ -108,14 +108,14 @@ describe('the Lua runtime', () => {
       expect(await Promise.all(calls)).to.deep.equal(gates.map((_, id) => [id, id]))
     })
 
-    it('raises an error where it cannot wait, and goes on', async () => {
+    it('raises an error where it cannot wait, and stays usable', async () => {
       const sort = 'table.sort({ 1, 2 }, function() return coroutine.wrap(test.host.wait)(true) end)'
       expect((await lua.failureOf(sort)).message).to.include('has to wait')
       const fn = lua.runtime.compile('return (pcall(test.host.wait, 1))', 'code')
       expect(lua.runtime.callSync(fn, [], lua.context)).to.deep.equal([false])
     })
 
-    it('ends a call for good, also in pcall, a coroutine and a callback of C', async () => {
+    it('terminates a call irrevocably, even inside pcall, a coroutine and a callback of C', async () => {
       const places = [
         'pcall(exit)',
         'coroutine.resume(coroutine.create(exit))',
@@ -129,7 +129,7 @@ describe('the Lua runtime', () => {
   })
 
   describe('errors', () => {
-    it("names the user's line for an error in a host function or in Troop's own Lua", async () => {
+    it("reports the user's line for an error in a host function or in Troop's own Lua", async () => {
       const messages = {
         'test.host.fault()': 'code:2: a fault',
         'test.host.complain()': 'code:2: a complaint',
@@ -145,12 +145,12 @@ describe('the Lua runtime', () => {
         })
     })
 
-    it('lets pcall catch a fault, but no other exception of the host', async () => {
+    it('lets pcall catch a Lua error from a host function, but no other exception of the host', async () => {
       expect(await lua.run('return pcall(test.host.fault)')).to.deep.equal([false, 'code:1: a fault'])
       expect(await lua.run('pcall(test.host.refuse)').catch((error) => error)).to.equal(refusal)
     })
 
-    it('refuses source that the parser or the compiler refuses, with its line', () => {
+    it('rejects source that the parser or the compiler rejects, with its line', () => {
       const manyLocals = `\n${'local a '.repeat(201)}`
       for (const source of [
         '\nlocal = 1',
@@ -163,7 +163,7 @@ describe('the Lua runtime', () => {
       expect(() => checkSyntax('\uFEFF#!/usr/bin/lua\nreturn "ä" .. 1 .. 0x10', 'code')).to.not.throw()
     })
 
-    it('refuses bytecode', async () => {
+    it('rejects bytecode', async () => {
       expect(await lua.run('return (loadstring("\\27Lua"))')).to.deep.equal([undefined])
     })
   })
@@ -174,13 +174,13 @@ describe('the Lua runtime', () => {
       expect(await lua.run(source)).to.deep.equal([7, true, undefined])
     })
 
-    it("applies a refusal to users' code, also after a module of Troop has loaded the module", async () => {
+    it("denies a forbidden module to users' code, even after one of Troop's modules has loaded it", async () => {
       await lua.run('require "resty.jwt"')
       for (const source of ['require "resty.jwt-validators"', 'loadstring("require \'resty.http\'")()'])
         expect((await lua.failureOf(source)).message).to.match(/:1: not allowed$/)
     })
 
-    it('hides a loaded module from code that cannot find it, since it may hold a module that is refused there', () => {
+    it('hides a loaded module from code that cannot find it, since it may hold a module that is forbidden there', () => {
       const runtime = new LuaRuntime<'plugin' | 'snippet'>({
         clock: new ManualClock(),
         libraries: [],
@@ -192,7 +192,7 @@ describe('the Lua runtime', () => {
       )
     })
 
-    it('says why a module is missing', async () => {
+    it('reports why a module is missing', async () => {
       expect((await lua.failureOf('require "ffi"')).message).to.include(
         "'ffi' is not available: Lua cannot call C",
       )
@@ -201,7 +201,7 @@ describe('the Lua runtime', () => {
     })
   })
 
-  it('has no way to files, processes, bytecode or the collector', async () => {
+  it('gives no access to files, processes, bytecode or the garbage collector', async () => {
     const source = `return io, package, dofile, loadfile, collectgarbage, os.execute, os.getenv, os.exit,
       string.dump, debug.sethook, getmetatable("") or nil`
     expect(await lua.run(source)).to.deep.equal(Array(11).fill(undefined))

@@ -1,4 +1,4 @@
-// The modules with which libraries seal sessions and read keys.
+// The modules with which libraries encrypt sessions and read keys.
 import { deflateRawSync, gunzipSync, inflateRawSync, inflateSync } from 'node:zlib'
 import { expect } from 'chai'
 import { LuaBench } from '../../../support/plugins/lua-bench.ts'
@@ -33,7 +33,7 @@ describe('the modules of Lua for sessions', () => {
       ['type = kdf.HKDF, outlen = 32', 'the key must be a string'],
       ['type = kdf.PBKDF2', 'only HKDF is available in Troop'],
     ])
-      it(`gives no key, but says that ${message}`, async () => {
+      it(`gives no key, but reports that ${message}`, async () => {
         expect(await lua.run(`${start} return kdf.derive { md = "sha256", ${options} }`)).to.deep.equal([
           undefined,
           message,
@@ -61,7 +61,7 @@ describe('the modules of Lua for sessions', () => {
       ])
     })
 
-    it('refuses nil, a table and a negative length', async () => {
+    it('rejects nil, a table and a negative length', async () => {
       for (const call of ['put(nil)', 'put({})', 'get(-1)'])
         expect((await lua.failureOf(`${start} b:${call}`)).message).to.include('code:1: bad argument')
     })
@@ -74,7 +74,7 @@ describe('the modules of Lua for sessions', () => {
       assert(require("ffi-zlib").${name}(ltn12.source.string(text), write, 8192, options))
       return require("resty.string").to_hex(table.concat(chunks))`
 
-    it('writes and reads the format that windowBits names', async () => {
+    it('writes and reads the format that windowBits selects', async () => {
       for (const [windowBits, decode] of [
         [-15, inflateRawSync],
         [15, inflateSync],
@@ -86,7 +86,7 @@ describe('the modules of Lua for sessions', () => {
       }
     })
 
-    it('refuses bad data, and a result above the limit', async () => {
+    it('rejects bad data, and a result above the limit', async () => {
       const failureOf = async (data: Buffer) =>
         (await lua.failureOf(calling('inflateGzip'), data, -15)).message
       expect(await failureOf(bytes('ffff'))).to.include('data error')

@@ -35,7 +35,7 @@ describe('the check of a snippet', () => {
     expect(warnOfLua(source)).to.equal(undefined)
   })
 
-  it('is not hidden by a vault reference in the code', () => {
+  it('still runs if the code contains a vault reference', () => {
     const fields = { code: text({ warn: (source: string) => warnOfLua(source) }) }
     const code = 'kong.vault.get("{vault://env/a}")'
     expect(findWarnings(fields, { code }, 0)).to.deep.equal([])

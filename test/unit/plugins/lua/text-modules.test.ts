@@ -34,7 +34,7 @@ describe('resty.template', () => {
     ['{% if %}', 'template:'],
   ]
   for (const [view, message] of failures)
-    it(`refuses ${view}`, async () => {
+    it(`rejects ${view}`, async () => {
       expect((await bench.failureOf(rendering, view)).message).to.contain(message)
     })
 
@@ -62,7 +62,7 @@ describe('kong.tools.mime_type', () => {
     ['text/*', 'image/png', false],
     ['text/html', 'text/*', false],
   ] as const)
-    it(`says that ${range} ${includes ? 'includes' : 'excludes'} ${other}`, async () => {
+    it(`reports that ${range} ${includes ? 'includes' : 'excludes'} ${other}`, async () => {
       expect(await bench.run(including, range, other)).to.deep.equal([includes])
     })
 })

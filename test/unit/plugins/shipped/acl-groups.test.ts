@@ -47,7 +47,7 @@ describe('the groups of acl', () => {
     expect(await plugin.explain(request)).deep.equal([denied, 'it allows the group a; made-up is not in it'])
   })
 
-  it('make an anonymous consumer get 403 if it has any', async () => {
+  it('cause a 403 for an anonymous consumer that has groups, none of them allowed', async () => {
     await plugin.configure({ allow: ['x'] })
     expect(await plugin.outcomeOf(requestWith([], { consumer }))).equal(denied)
   })

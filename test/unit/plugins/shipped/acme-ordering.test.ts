@@ -39,7 +39,7 @@ describe('an order of acme', () => {
     return { error, published, isGivenUp: error instanceof IssuerRefusal && !error.isPassing }
   }
 
-  it('publishes the answer again while the issuer repeats its check, and tells why that check fails', async () => {
+  it('publishes the challenge response again while the issuer repeats its check, and reports why that check fails', async () => {
     const { error, published, isGivenUp } = await resume(
       'pending',
       withChallenge('processing', { error: timedOut }),
@@ -48,7 +48,7 @@ describe('an order of acme', () => {
     expect(error.message).to.match(/not finished the order.*port 80 is closed/)
   })
 
-  it('is given up once its challenge or authorization has failed, even if the issuer calls it pending', async () => {
+  it('is given up once its challenge or authorization has failed, even if the issuer reports it as pending', async () => {
     const { error, isGivenUp } = await resume('pending', withChallenge('invalid', { error: timedOut }))
     expect([error.type, isGivenUp]).to.deep.equal(['connection', true])
     expect(await resume('pending', { ...withChallenge('valid'), status: 'expired' })).to.include({
@@ -60,7 +60,7 @@ describe('an order of acme', () => {
     expect(await resume('deactivated', withChallenge('pending'))).to.include({ isGivenUp: true })
   })
 
-  it('waits for the issuer if the name is proved already, by whichever challenge', async () => {
+  it('waits for the issuer if the name is validated already, by whichever challenge', async () => {
     for (const type of ['http-01', 'dns-01']) {
       const authorization = { ...withChallenge('valid', { type }), status: 'valid' }
       expect(await resume('pending', authorization), type).to.deep.include({
@@ -70,7 +70,7 @@ describe('an order of acme', () => {
     }
   })
 
-  it('fails with the subproblems of a refusal, and with the page that the operator has to visit', () => {
+  it('fails with the subproblems of a rejection, and with the page that the operator has to visit', () => {
     expect(new IssuerRefusal({ detail: 'several problems', subproblems: [timedOut] }, 400).message).to.equal(
       'the issuer says: several problems; port 80 is closed (400)',
     )

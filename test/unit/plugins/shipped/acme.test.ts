@@ -29,25 +29,25 @@ const minuteMs = 60_000
 const lasting = (days: number) => ({ fromMs: 0, toMs: days * dayMs, serial: '01' })
 
 describe('the schedule of acme', () => {
-  it('renews without advice when a third is left, by the threshold, or after half of a short life', () => {
+  it('without renewal advice, renews when a third of the lifetime is left, at the threshold, or after half of a short lifetime', () => {
     const days = [90, 30, 20, 6].map((life) => renewalTimeMs(lasting(life), 14) / dayMs)
     expect(days).to.deep.equal([60, 16, 10, 3])
   })
 
-  it("renews within the issuer's window, but before the last sixth", () => {
+  it("renews within the issuer's window, but before the last sixth of the lifetime", () => {
     const timeFor = (from: number, to: number) =>
       renewalTimeMs(lasting(90), 14, { fromMs: from * dayMs, toMs: to * dayMs, recheckAfterMs: 0 }) / dayMs
     expect(timeFor(10, 12)).to.be.within(10, 12)
     expect(timeFor(100, 101)).to.equal(75)
   })
 
-  it('asks for advice again when the issuer says, between a minute and a day', () => {
+  it('requests renewal advice again at the time that the issuer gives, between a minute and a day', () => {
     const next = (recheckAfterMs: number) =>
       nextCheckMs(0, 60 * dayMs, { fromMs: 0, toMs: 0, recheckAfterMs })
     expect([1, 90 * minuteMs, 9 * dayMs].map(next)).to.deep.equal([minuteMs, 90 * minuteMs, dayMs])
   })
 
-  it('doubles the wait up to six hours, never fails six times in an hour, and obeys Retry-After', () => {
+  it('doubles the retry delay up to six hours, never fails six times in an hour, and obeys Retry-After', () => {
     const waits = (first: number) =>
       [1, 2, 3, 4, 5, 2000].map((count) => backoffMs(count, first, 0) / minuteMs)
     expect(waits(5)).to.deep.equal([5, 10, 20, 40, 80, 360])
@@ -55,7 +55,7 @@ describe('the schedule of acme', () => {
     expect(backoffMs(1, 5, dayMs)).to.equal(dayMs)
   })
 
-  it("names a certificate by its authority's key and its serial number", () => {
+  it("identifies a certificate by its authority's key and its serial number", () => {
     const parts = certificateId(new X509Certificate(certificate))?.split('.') ?? []
     expect(parts.map((part) => Buffer.from(part, 'base64url').toString('hex'))).to.deep.equal([
       '3a29a3ae5aece9d3f8a22833dcd54c3b0acb9e83',
@@ -64,7 +64,7 @@ describe('the schedule of acme', () => {
   })
 })
 
-describe('the names of acme', () => {
+describe('the domain names that acme orders certificates for', () => {
   const routes = () => [
     { hosts: ['A.apps.test:8443', '*.apps.test', 'xapps.test', 'localhost', '10.0.0.1', 'a.wild.test'] },
     { hosts: ['mine.test'] },
@@ -88,7 +88,7 @@ describe('the names of acme', () => {
   })
 })
 
-describe('the keeper of acme', () => {
+describe('the renewal job of acme', () => {
   const plugin = { config: { domains: ['a.test'], api_uri: 'http://127.0.0.1:1' } }
 
   /** Runs one round on a node whose clock is a year ahead, and returns the names that it tries to write. */
@@ -120,7 +120,7 @@ describe('the keeper of acme', () => {
     return taken
   }
 
-  it("goes by the time of Postgres, whatever the node's clock says", async () => {
+  it("uses the Postgres clock, whatever the node's clock shows", async () => {
     expect(await takenWith({ due_at: dayMs + 1, holder: 'other' })).to.deep.equal([])
     expect(await takenWith({ due_at: dayMs, holder: 'other' })).to.deep.equal(['a.test'])
   })
@@ -148,12 +148,12 @@ describe('the keeper of acme', () => {
     expect(warningsOf({ domains: ['a.test'] })).equal('')
   })
 
-  it('follows a request that has arrived during the last turn', async () => {
+  it('acts on a renewal request that arrived during the last round', async () => {
     expect(await takenWith({ due_at: 2 * dayMs })).to.deep.equal([])
     expect(await takenWith({ due_at: 2 * dayMs, is_requested: true })).to.deep.equal(['a.test'])
   })
 
-  it('forgets a name that has left the configuration, but not the issuer of its certificate', async () => {
+  it('forgets a name that was removed from the configuration, but not the issuer of its certificate', async () => {
     const gone = { host: 'gone.test', due_at: 0 }
     const served = [{ id: 'c', certificate: 'c', name: gone.host, tags: ['managed-by-acme'] }]
     expect(await takenWith(gone)).to.include(gone.host)
@@ -206,7 +206,7 @@ describe('the client of acme', () => {
     return { issuer, payloads }
   }
 
-  it('repeats a request with a bad nonce, and orders without a certificate that is replaced already', async () => {
+  it('retries a request after a bad nonce, and repeats an order without "replaces" if the certificate is already replaced', async () => {
     const { issuer, payloads } = await signedIn(
       [400, refusal('badNonce')],
       [409, refusal('alreadyReplaced')],
@@ -222,7 +222,7 @@ describe('the client of acme', () => {
     expect(payloads).to.have.length(1)
   })
 
-  it("stops at a limit, with the issuer's wait", async () => {
+  it("stops at a rate limit, and reports the issuer's wait time", async () => {
     const { issuer } = await signedIn([429, refusal('rateLimited'), { 'retry-after': ['7200'] }])
     const error = await issuer.order('a.test', 'id').catch((error) => error)
     expect(error).to.be.instanceOf(IssuerRefusal).and.include({ retryAfterMs: 7_200_000, isPassing: true })

@@ -4,7 +4,7 @@ import { addressRule } from '../../../../src/plugins/shipped/ip-restriction/ip-r
 describe('addressRule', () => {
   const denying = (...deny: string[]) => addressRule(() => ({ allow: null, deny }))({})
 
-  it('refuses a client whose address is unknown', () => {
+  it('rejects a client whose address is unknown', () => {
     expect(['10.0.0.1', '10.1.0.1', ''].map(denying('10.0.0.0/16'))).deep.equal([false, true, false])
   })
 
@@ -13,11 +13,11 @@ describe('addressRule', () => {
     expect(['10.0.0.1', '10.1.0.1'].map(mayPass)).deep.equal([true, false])
   })
 
-  it('refuses a denied address that has a zone', () => {
+  it('rejects a denied address that has a zone', () => {
     expect(denying('fe80::/10')('fe80::1%eth0')).equal(false)
   })
 
-  it('throws for an element that is no address, instead of skipping it', () => {
+  it('throws for an element that is not an address, instead of skipping it', () => {
     expect(() => denying('10.0.0.0/8', '10.0.0.256')).throw("cannot parse '10.0.0.256'")
   })
 })

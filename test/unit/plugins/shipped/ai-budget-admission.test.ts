@@ -61,12 +61,12 @@ describe('the admission of requests by ai-budget', () => {
   }
 
   for (const seed of seeds) {
-    it(`admits exactly the simultaneous requests that fit while a window ends, seed ${seed} @slow`, async () => {
+    it(`admits exactly the simultaneous requests that fit the budget while a window ends, seed ${seed} @slow`, async () => {
       const startsAt = windowEndsAt - 20 - ((seed * 13) % 80)
       expect(await burst(simulate(seed, startsAt, { year: 1050 }))).equal(10)
     })
 
-    it(`admits exactly those that fit on a slow store without fault tolerance, seed ${seed} @slow`, async () => {
+    it(`admits exactly the requests that fit the budget on a slow store without fault tolerance, seed ${seed} @slow`, async () => {
       const from = 1000 + ((seed * 13) % 120)
       const fault = { kind: seed % 4 ? 'hangs' : 'slow', from, to: from + 2500 } as const
       expect(await burst(simulate(seed, 1000, { year: 1050, fault_tolerant: false }, [fault]))).equal(10)

@@ -35,7 +35,7 @@ describe('the reservations of ai-budget', () => {
     { most: maxTokens = minTokens, limits = { year: 1000 } as object, holder = clock } = {},
   ) {
     const config = configOf(limits)
-    // A request whose client has left does not wait.
+    // A request whose client has disconnected does not wait.
     const options = { clock: holder, waiting: new WaitingRequests(), signal: AbortSignal.abort() }
     const reservation = new Reservation(
       new Account(counters, {}, config, 'team'),
@@ -47,7 +47,7 @@ describe('the reservations of ai-budget', () => {
     return { reservation, outcome: verdict.outcome, reserved: verdict.balances[0]?.reserved, refusal }
   }
 
-  it('block others only for a short time, whereas spent tokens refuse them for good', async () => {
+  it('block others only for a short time, whereas spent tokens reject them until the budget resets', async () => {
     const { reservation } = await reserve(900)
     const blocked = await reserve(200)
     expect(blocked.refusal()).deep.include({
@@ -60,7 +60,7 @@ describe('the reservations of ai-budget', () => {
     expect((await reserve(199)).outcome).equal('granted')
   })
 
-  it('let a limited number of requests wait, and leave room for other callers', async () => {
+  it('let a limited number of requests wait, and leave capacity for other callers', async () => {
     const options = { clock, waiting: new WaitingRequests(), signal: new AbortController().signal }
     const outcomes: unknown[] = []
     async function send(caller: string, requests: number): Promise<void> {
@@ -83,7 +83,7 @@ describe('the reservations of ai-budget', () => {
     expect(outcomes).deep.equal([])
   })
 
-  it('take only what is left for a request without a limit', async () => {
+  it('take only the remaining budget for a request without a token limit', async () => {
     expect(await reserve(10, { most: 600 })).include({ outcome: 'granted', reserved: 600 })
     const { reservation, reserved } = await reserve(10, { most: 600 })
     expect([reserved, (await reserve(10, { most: 600 })).outcome]).deep.equal([1000, 'reserved'])

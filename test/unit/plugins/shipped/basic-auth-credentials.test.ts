@@ -30,7 +30,7 @@ describe('credentials of basic-auth', () => {
     expect(await matches(await hashDigest(digest, systemRandom), digest, true)).equal(true)
   })
 
-  it('keep their SHA-1 in troop explain, and lose it by the time the plugin stops after a login @slow', async () => {
+  it('keep their SHA-1 in troop explain, and have it replaced by the time the plugin stops after a login @slow', async () => {
     let updates = 0
     const plugin = new SocketlessPlugin(basicAuth, {
       writer: { ...noWriter, update: async () => ++updates > 0 },

@@ -10,7 +10,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { countRequestFor } from '../../../support/limits/counting-suite.ts'
 import { collect } from '../../../support/proxy/gateway.ts'
 
-/** A datastore with one counter and windows of a minute. It responds on request. */
+/** A datastore with one counter and windows of a minute. It responds when the test triggers it. */
 class Datastore {
   used = 0
   leftMs = 60_000
@@ -94,7 +94,7 @@ describe('cluster counters', () => {
     })
 
   for (const failsClosed of [true, false])
-    it(`let a call wait for none that has timed out and ${failsClosed ? 'failed' : 'passed'}`, async () => {
+    it(`do not make a call wait for earlier calls that have timed out and ${failsClosed ? 'failed' : 'passed'}`, async () => {
       counters = countersWithTimeout(100)
       const burst = Array.from({ length: 500 }, (_, i) =>
         take(1000, { identifier: `caller-${i}`, failsClosed }),
@@ -124,7 +124,7 @@ describe('cluster counters', () => {
     expect(datastore.used).equal(2)
   })
 
-  it('neither owe nor give back the calls of a plugin that leaves out failsClosed', async () => {
+  it('neither resend nor refund the timed-out calls of a plugin that omits failsClosed', async () => {
     counters = countersWithTimeout(100)
     const calls = Promise.allSettled([take(30), take(30)])
     clock.advance(100)
@@ -140,7 +140,7 @@ describe('cluster counters', () => {
     expect(await tally).equal('counters-away')
   })
 
-  it('send debts again each second, but not after a lost reply', async () => {
+  it('resend pending counts each second, but not after a lost reply', async () => {
     counters.add(countRequestFor({ minute: 30 }), 3)
     await settled()
     await datastore.fail()
@@ -151,7 +151,7 @@ describe('cluster counters', () => {
     expect(sizes()).deep.equal([[[0, 3]], [[0, 4]]])
   })
 
-  it('send debts ever more rarely to a failing store that gets no calls, until one comes', async () => {
+  it('send pending counts less and less often to a failing store that gets no calls, until one comes', async () => {
     const ask = countRequestFor({ year: 30 })
     counters.add(ask, 3)
     await settled()
@@ -166,7 +166,7 @@ describe('cluster counters', () => {
     expect(datastore.used).equal(4)
   })
 
-  it('keep one debt for each window that a limit still reads, however long an outage lasts', async () => {
+  it('keep one pending count for each window that a limit still reads, however long an outage lasts', async () => {
     for (let second = 0; second < 150; second++) {
       counters.add(countRequestFor({ second: 5, minute: 300 }), 1)
       await settled()
@@ -185,7 +185,7 @@ describe('cluster counters', () => {
     ])
   })
 
-  it('report the requests of callers whose debts find no room', async () => {
+  it('report the requests of callers whose pending counts exceed the capacity', async () => {
     counters.add(countRequestFor({ minute: 30 }), 1)
     await settled()
     await datastore.fail()
@@ -199,7 +199,7 @@ describe('cluster counters', () => {
     [5000, 4990],
     [-5000, -4990],
   ] as const)
-    it(`date their calls by a store whose clock is ${skewMs} ms ahead`, async () => {
+    it(`timestamp their calls correctly for a store whose clock is ${skewMs} ms ahead`, async () => {
       clock.advance(30_000)
       void take(30)
       clock.advance(10)
@@ -216,7 +216,7 @@ describe('cluster counters', () => {
     expect(datastore.batches.map((asks) => asks.length)).deep.equal([1, 200, 200, 99])
   })
 
-  it('count the requests that passed ahead of a batch that fails', async () => {
+  it('count the requests that were admitted ahead of a batch that fails', async () => {
     void ahead(30)
     await datastore.answer()
     void ahead(30)
@@ -236,7 +236,7 @@ describe('cluster counters', () => {
     expect(datastore.batches[1]?.map(({ limits }) => limits[1])).deep.equal([30, 40])
   })
 
-  it('refuse clients above their limit from the cache, for a second within the window', async () => {
+  it('reject clients above their limit from the cache, for a second within the window', async () => {
     void take(1)
     await datastore.answer()
     expect(take(1)).deep.include({ counted: false }).and.nested.property('used.minute', 1)
@@ -275,7 +275,7 @@ describe('cluster counters', () => {
     expect(lines.map(({ sentence }) => sentence)).deep.equal(['requests could not be counted'])
   })
 
-  describe('that count ahead', () => {
+  describe('that admit calls before the store has counted them', () => {
     it('delay only the first call, and count the next ones together', async () => {
       const first = ahead(30)
       expect(first).instanceOf(Promise)
@@ -289,7 +289,7 @@ describe('cluster counters', () => {
       expect(datastore.used).equal(10)
     })
 
-    it('pass no more calls than the cached result allows', async () => {
+    it('admit no more calls than the cached result allows', async () => {
       void ahead(3)
       await datastore.answer()
       const outcomes = Array.from({ length: 4 }, () => (ahead(3) as Tally).counted)
@@ -336,7 +336,7 @@ describe('cluster counters', () => {
       expect(datastore.used).equal(5)
     })
 
-    it('stop although calls can not be counted', async () => {
+    it('stop although calls cannot be counted', async () => {
       void ahead(10)
       await datastore.answer()
       ahead(10)

@@ -24,7 +24,7 @@ const keyAuth = shipped('key-auth', { key_names: ['API-Key'] })
 const jwt = shipped('jwt', { header_names: ['authorization'] })
 const custom: AccessStep = { plugin: definePlugin({ name: 'custom', phases }), phases, config: {} }
 
-/** @param members  those of the request once all steps have run */
+/** @param members  the members of the request once all steps have run */
 function credentialsOf(
   steps: AccessStep[],
   sent: Fields,
@@ -44,7 +44,7 @@ function credentialsOf(
   return new GatewayCredentials(request as unknown as TypedRequest, steps, rewrites)
 }
 
-describe("a request's credentials for the gateway", () => {
+describe('the credentials that a request presents to the gateway, which AI providers must not get', () => {
   it('have the names that its plugins read, in any spelling', () => {
     const credentials = credentialsOf([shipped('cors'), keyAuth], {})
     expect(
@@ -65,7 +65,7 @@ describe("a request's credentials for the gateway", () => {
     expect(credentialsOf([keyAuth, jwt], {}, accepted).isCredential(['api-key', 'other'])).to.equal(true)
   })
 
-  it('are recognized under another name: from 8 characters on anywhere, and otherwise as a whole value', () => {
+  it('are recognized under another name: anywhere if they have at least 8 characters, and otherwise only as an entire value', () => {
     const sent = { authorization: 'Bearer  12345678, Token short', cookie: 'a=1; session= crumb=s ' }
     const credentials = credentialsOf([jwt, keyAuth], sent, {}, '/a?api_key=in-query')
     for (const value of ['x12345678x', 'short', 'Bearer short', 'a, short', 'crumb=s', 'in-query'])
@@ -95,7 +95,7 @@ describe("a request's credentials for the gateway", () => {
     expect(isUnchecked(null, [shipped('key-auth', { key_names: ['x_team'] })])).to.equal(false)
   })
 
-  it('include the query, but not other headers, beside forward-auth', () => {
+  it('include the query, but not other headers, if forward-auth runs', () => {
     const pairs: Pair[] = [
       ['key', 'in-query'],
       ['x-key', 'in-header'],
@@ -130,7 +130,7 @@ describe('the headers that custom code sets for a provider', () => {
   type Change = readonly [step: AccessStep, headers?: Fields, caller?: object]
   const key = { 'x-key': 'sk-provider' }
 
-  /** Runs the steps in turn, and records the request before each, from the index `recordedFrom` on. */
+  /** Runs the steps in order, and records the request before each, from the index `recordedFrom` on. */
   function setBy(
     changes: readonly Change[],
     sent: Fields = {},
@@ -173,7 +173,7 @@ describe('the headers that custom code sets for a provider', () => {
     })
   })
 
-  it('leave out all that is set until custom code has authenticated the caller', () => {
+  it('leave out all headers that are set until custom code has authenticated the caller', () => {
     const guard = { ...custom, plugin: { ...custom.plugin, authenticates: 'badges' } }
     const guards: Change[] = [
       [custom, { b: 'own' }, { consumer: {} }],
@@ -189,7 +189,7 @@ describe('the headers that custom code sets for a provider', () => {
     expect(setBy([[custom, copies]], { a: '1', b: '12345678' })).to.deep.equal({ 'x-option': '1' })
   })
 
-  it('include changes before the first record, unless authentication could have made them', () => {
+  it('include changes from before the request was first recorded, unless authentication could have made them', () => {
     const [last, caller] = [[shipped('ai-proxy')] as const, { consumer: {} }]
     const early = (...changes: Change[]) => setBy([...changes, last], {}, changes.length)
     for (const name of ['basic-auth', 'hmac-auth', 'jwt', 'oauth2'])

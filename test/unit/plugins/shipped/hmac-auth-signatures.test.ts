@@ -45,7 +45,7 @@ describe('signatures of hmac-auth', () => {
     }
   })
 
-  it('need one recent date, even if they cover none', async () => {
+  it('need exactly one recent date header, even if they do not sign it', async () => {
     const signature = signing('a', 'a:')
     for (const name of ['Date', 'X-Date'])
       expect(await plugin.outcomeWith(name, date, ...signature)).equal('bob')
@@ -54,7 +54,7 @@ describe('signatures of hmac-auth', () => {
     expect(await plugin.outcomeWith('Authorization', 'hmac')).equal(noDate)
   })
 
-  it('count only the dates that they cover, in any case', async () => {
+  it('use only the date headers that they sign, in any letter case', async () => {
     const old = dateAt(-301)
     const dates = ['X-Date', date, 'Date', old]
     expect(await plugin.outcomeWith(...dates, ...signing('Date', `Date: ${old}`))).equal(noDate)

@@ -48,7 +48,7 @@ describe('parseHttpDate', () => {
       expect(parseHttpDate(`x, 06 ${name} 1994 00:00:00 GMT`, now), name).equal(Date.UTC(1994, month, 6))
   })
 
-  it('applies an offset, as RFC 5322, 3.3 says', () => {
+  it('applies an offset, as RFC 5322, 3.3 specifies', () => {
     for (const local of ['14:19:37 +0530', '03:49:37 GMT-05:00'])
       expect(parseHttpDate(`Sun, 06 Nov 1994 ${local}`, now), local).equal(time)
   })

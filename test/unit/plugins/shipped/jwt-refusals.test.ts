@@ -35,7 +35,7 @@ describe('the access phase of jwt', () => {
       for (const token of tokens) expect(await send(token), token).equal(`401 ${message}`)
     })
 
-  it('accepts a token of any type, and passes its key to the service and its text to later plugins', async () => {
+  it('accepts a token of any type, and passes its key to the service and the token to later plugins', async () => {
     const token = signedToken({ iss: 'bobs' }, 'secret', { alg: 'HS256', typ: 'own' })
     const request = requestWith([], { query: `?jwt=&jwt=${token}` })
     expect(await plugin.outcomeOf(request)).equal('bob')
@@ -43,7 +43,7 @@ describe('the access phase of jwt', () => {
     expect(request.headers.get('x-credential-identifier')).equal('bobs')
   })
 
-  it('looks in no place whose list is null, and takes iss if key_claim_name is null', async () => {
+  it('searches no location whose list is null, and uses iss if key_claim_name is null', async () => {
     const everywhere = () =>
       requestWith(['Authorization', `Bearer ${good}`, 'Cookie', `jwt=${good}`], { query: `?jwt=${good}` })
     const nowhere = { uri_param_names: null, cookie_names: null, header_names: null, key_claim_name: null }
@@ -75,7 +75,7 @@ describe('the access phase of jwt', () => {
       expect(await outcomeWith(secret), String(secret)).equal('401 Invalid key/secret')
   })
 
-  it('gives error templates one text for all invalid times', async () => {
+  it('gives error templates the same message for all invalid times', async () => {
     await plugin.configure({ claims_to_verify: ['exp', 'nbf'] })
     await send(tokenOf({ exp: 100 }))
     expect(plugin.refusal?.answer).include({ errorText: 'exp: token expired, nbf: must be a number' })

@@ -47,7 +47,7 @@ describe('the keys of key-auth', () => {
     expect(await plugin.outcomeWith('Api-Key', 'right', 'api_key', 'right')).equal(missing)
   })
 
-  it('need no body if a header has the first name, unless they must be hidden in the body too', async () => {
+  it('need no body if a header has the first name of key_names, unless they must be hidden in the body too', async () => {
     const readBody = () => Promise.reject(new Error('the body was read'))
     const outcomeWith = (name: string) =>
       plugin
@@ -65,7 +65,7 @@ describe('the keys of key-auth', () => {
     expect(await outcomeWith('first')).include('the body was read')
   })
 
-  it('replace the mark of an anonymous caller, and lose their identifier to it', async () => {
+  it('remove the anonymous marker if they are valid, and have their identifier replaced by it otherwise', async () => {
     plugin.add('consumers', { username: 'guest' })
     await plugin.configure({ anonymous: 'guest' })
     for (const [key, marks] of [
@@ -87,7 +87,7 @@ describe('the keys of key-auth', () => {
     }
   })
 
-  it('identify nobody once their consumer is gone', async () => {
+  it('identify nobody once their consumer is deleted', async () => {
     await plugin.configure()
     plugin.catalog.remove('gateway_consumers', () => true)
     expect(await plugin.outcomeWith('apikey', 'right')).equal(unknown)

@@ -132,7 +132,7 @@ describe('the access phase of ldap-auth', () => {
     expect(await idOf('ann lee')).not.equal(id)
   })
 
-  it('takes the result codes for a bad account as a wrong password, and logs an invalid name once', async () => {
+  it('treats the result codes for a bad account as a wrong password, and logs an invalid name once', async () => {
     for (const code of [19, 32, 48, 49, 50, 53, 34, 34]) {
       expect(plugin.lines.length).at.most(code === 34 ? 1 : 0)
       directory.codeOf = () => code
@@ -150,7 +150,7 @@ describe('the access phase of ldap-auth', () => {
   })
 
   describe('password cache', () => {
-    it('keeps a right password for cache_ttl from the start of its bind', async () => {
+    it('keeps a correct password for cache_ttl from the start of its bind', async () => {
       directory.held = []
       const logins = [logIn(), logIn()]
       await until(() => directory.binds.length > 0)
@@ -237,7 +237,7 @@ describe('the access phase of ldap-auth', () => {
       expect([directory.unbinds, busy.unbinds, plugin.clock.hasTimerIn(60_000)]).deep.equal([2, 0, false])
     })
 
-    it('do not repeat a bind that has timed out', async () => {
+    it('do not retry a bind that has timed out', async () => {
       await configure({ cache_ttl: 0, timeout: 1000 })
       await logIn()
       directory.held = []
@@ -248,7 +248,7 @@ describe('the access phase of ldap-auth', () => {
       expect([await login, directory.connections]).deep.equal([unavailable, 1])
     })
 
-    it('keep a login waiting beyond the timeout while the directory answers others', async () => {
+    it('keep a login waiting beyond the timeout while the directory responds to others', async () => {
       await configure({ timeout: 1000 })
       const held: (() => void)[] = []
       directory.held = held
@@ -261,7 +261,7 @@ describe('the access phase of ldap-auth', () => {
       expect(new Set(await Promise.all(logins))).deep.equal(new Set(['passed']))
     })
 
-    it('fail the waiting logins together if the directory answers none within the timeout', async () => {
+    it('fail the waiting logins together if the directory responds to none within the timeout', async () => {
       await configure({ timeout: 1000 })
       directory.held = []
       const logins = logInMany(17)
@@ -271,14 +271,14 @@ describe('the access phase of ldap-auth', () => {
       expect(new Set(await Promise.all(logins))).deep.equal(new Set([unavailable]))
     })
 
-    it('have room for 1,000 waiting logins @slow', async () => {
+    it('can queue 1,000 waiting logins @slow', async () => {
       const outcomes = await Promise.all(logInMany(16 + 1000 + 1))
       expect(outcomes.filter((outcome) => outcome !== 'passed')).deep.equal([
         '503 Too many passwords are being checked',
       ])
     })
 
-    it('send no bind for a waiting client that leaves, log no outage, and serve its next login', async () => {
+    it('send no bind for a waiting client that disconnects, log no outage, and serve its next login', async () => {
       directory.held = []
       const others = logInMany(16)
       const client = new AbortController()

@@ -126,7 +126,7 @@ describe('the access phase of mtls-auth', () => {
     expect(await send(alice)).equal('401 Unauthorized')
   })
 
-  it('gives each certificate of a consumer its own cache entries, and keeps earlier callers apart', async () => {
+  it('gives each certificate of a consumer its own caller identity for response caches, and keeps earlier callers apart', async () => {
     const requests = [
       passed(alice),
       passed(alice),
@@ -137,7 +137,7 @@ describe('the access phase of mtls-auth', () => {
     expect(tokens.map((token) => tokens.indexOf(token))).deep.equal([0, 0, 2, 3])
   })
 
-  it('leaves a caller of another plugin alone only with anonymous', async () => {
+  it('skips a caller that another plugin has identified only if anonymous is set', async () => {
     const identified = () => requestOn(connectionOf(alice), { credential: { id: 'key' } })
     expect(await plugin.outcomeOf(identified())).equal('alice')
     await configure({ anonymous: 'guest' })
@@ -166,7 +166,7 @@ describe('the access phase of mtls-auth', () => {
     expect(verifier.verify(presented, builtAtMs + 1000)).equal(client)
   })
 
-  it('follows the replacement of one of its authorities on an open connection', async () => {
+  it('follows the replacement of one of its CAs on an open connection', async () => {
     const connection = connectionOf(alice)
     trust(otherId, buildAuthority('CN=other'))
     expect(await plugin.outcomeOf(requestOn(connection))).equal('alice')
@@ -205,7 +205,7 @@ describe('the access phase of mtls-auth', () => {
       )
   })
 
-  it('announces its authorities in the handshake only with send_ca_dn', async () => {
+  it('announces its CAs in the handshake only with send_ca_dn', async () => {
     expect(mtlsAuth.asksForCertificate?.(plugin.config)).deep.equal([])
     await configure({ send_ca_dn: true })
     expect(mtlsAuth.asksForCertificate?.(plugin.config)).deep.equal([rootId, otherId])
@@ -229,7 +229,7 @@ describe('the access phase of mtls-auth', () => {
       await configure({ revocation_check_mode: 'STRICT' })
     })
 
-    it('asks the HTTP responders and then the lists in their order, until one answers', async () => {
+    it('queries the OCSP responders and then the revocation lists in their order, until one responds', async () => {
       const { url } = issuer
       const other = `${url.replace('http', 'ldap')}/http:`
       const client = issue(
@@ -259,7 +259,7 @@ describe('the access phase of mtls-auth', () => {
       expect([await send(client), calls.length]).deep.equal([failed, 2])
     })
 
-    it('downloads each list once for all certificates, also if that fails', async () => {
+    it('downloads each revocation list once for all certificates, even if that fails', async () => {
       bodies['/a'] = buildCrl(root)
       const outcomes = []
       for (const path of ['/a', '/b', '/a', '/b'])

@@ -117,7 +117,7 @@ describe('the chain of a client certificate', () => {
     expect(verdictOf(below(root, extension('1.2.3', sequence(), true)))).include('unknown critical')
   })
 
-  it('has at most as many authorities below one as its path length allows', () => {
+  it('has at most as many CAs below a CA as its path length allows', () => {
     const top = buildAuthority('CN=top', { pathLength: 1 })
     const first = buildAuthority('CN=first', { by: top })
     const second = buildAuthority('CN=second', { by: first })
@@ -125,7 +125,7 @@ describe('the chain of a client certificate', () => {
     expect(verdictOf(below(second), [first, second], top)).include('path length')
   })
 
-  it('holds authorities to the name constraints above them, but not their common names', () => {
+  it('applies name constraints to the CAs below them, but not to the common names of those CAs', () => {
     const constraints = extension('2.5.29.30', subtrees(permitted, 'DNS:a.test'), true)
     const upper = buildAuthority('CN=upper', {
       by: root,
@@ -139,13 +139,13 @@ describe('the chain of a client certificate', () => {
     expect(verdictOf(below(root, constraints, alternativeNames('DNS:b.test')))).equal('valid')
   })
 
-  it('reports the fault of the first chain that leads to the root', () => {
+  it('reports the error of the first chain that leads to the root', () => {
     const forServers = middle(extendedUsage('1.3.6.1.5.5.7.3.1'))
     const weak = buildAuthority('CN=middle', { by: root, key: forServers.key, algorithm: 'ecdsa-sha1' })
     expect(verdictOf(below(weak), [weak, forServers])).include('weak signature')
   })
 
-  it('is given up after 100 signatures, not counting authorities with other names', () => {
+  it('is given up after 100 signatures, not counting CAs with other names', () => {
     const [namesake, other] = [buildAuthority('CN=middle'), buildAuthority('CN=other')]
     const by = middle()
     const own = below(by)
@@ -167,7 +167,7 @@ describe('name constraints', () => {
     })
     return meetsConstraints(certificate, readElement(constraints), true)
   }
-  /** A name without a form is the subject. */
+  /** A name without a type prefix is the subject. */
   const meetsWith = (constraints: Buffer, name: string) =>
     /^\w+=/.test(name) ? meets(constraints, name) : meets(constraints, '', name)
 
@@ -235,7 +235,7 @@ describe('name constraints', () => {
     expect(resultsFor(excluded)).deep.equal([false, false, true, true, true])
   })
 
-  it('do not apply to an empty subject, nor to texts that look like no host or URI', () => {
+  it('do not apply to an empty subject, nor to strings that do not look like a host or URI', () => {
     expect(meets(subtrees(permitted, 'dir:O=Shop'), '', 'DNS:a.test')).equal(true)
     const hosts = subtrees(permitted, 'DNS:a.test', 'URI:a.test', 'email:a.test')
     for (const subject of [

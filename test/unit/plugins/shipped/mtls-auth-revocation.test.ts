@@ -39,7 +39,7 @@ describe('revocation of a client certificate', () => {
     }
   }
 
-  describe('by a list (RFC 5280, 5)', () => {
+  describe('by a revocation list (RFC 5280, 5)', () => {
     const url = 'http://ca.test/list'
     const search = (bytes: Buffer, nowMs = builtAtMs) =>
       verdictOf(() => isListed(readRevocationList(bytes, url, root.certificate), alice.certificate, nowMs))
@@ -101,7 +101,7 @@ describe('revocation of a client certificate', () => {
       )
     const respond = (...statements: Buffer[]) => buildOcspResponse(root, statements)
 
-    it("takes the address of the issuer's certificate for no responder", () => {
+    it("does not mistake the URL of the issuer's certificate for a responder", () => {
       const access = (method: number, url: string) =>
         sequence(oid(`1.3.6.1.5.5.7.48.${method}`), generalName(`URI:${url}`))
       const value = sequence(access(2, 'http://ca.test/root.cer'), access(1, 'http://ca.test/ocsp'))
@@ -111,7 +111,7 @@ describe('revocation of a client certificate', () => {
       expect(responderUrlsOf(certificate)).deep.equal(['http://ca.test/ocsp'])
     })
 
-    it('reads only the statement with the serial number, name and key of the issuer', () => {
+    it('reads only the status entry with the serial number, name and key of the issuer', () => {
       const issuers = [buildAuthority('CN=root'), buildAuthority('CN=other', { key: root.key })]
       const others = [
         singleResponse(bob, root, 'good'),
@@ -121,7 +121,7 @@ describe('revocation of a client certificate', () => {
       expect(read(respond(...others, singleResponse(alice, root, 'revoked')))).equal('revoked')
     })
 
-    it('takes neither an unknown certificate nor an error for good', () => {
+    it('treats neither an unknown certificate nor an error response as a good status', () => {
       expect(read(respond(singleResponse(alice, root, 'unknown')))).include('does not know')
       const tryLater = 3
       expect(read(buildOcspResponse(root, [singleResponse(alice, root, 'good')], tryLater))).include(

@@ -37,7 +37,7 @@ describe('the configuration of oauth2', () => {
     expect(await fileErrorsOf('oauth2', { ...usable, persistent_refresh_token: false })).equal('')
   })
 
-  it('hides only the provision key from readers, which lets callers in', () => {
+  it('masks only the provision key for read-only tokens, and counts as a plugin that admits callers', () => {
     expect(maskedStringsOf(oauth2)).deep.equal(['provision_key'])
     expect([secretsGrantAccess(plugins, row), declaredRole(plugins.traitsOf?.(row), {})]).deep.equal([
       true,
@@ -45,7 +45,7 @@ describe('the configuration of oauth2', () => {
     ])
   })
 
-  it('names the places of its tokens, so that no AI provider gets them', () => {
+  it('declares the locations of its tokens, so that no AI provider gets them', () => {
     const namesFor = (auth_header_name: string | null) =>
       plugins.traitsOf?.(row)?.credentialNames?.({ auth_header_name })
     expect(namesFor('x-token')).members(['x-token', 'access_token'])
@@ -66,7 +66,7 @@ describe('the entities of oauth2', () => {
     hash = await hashSecret('secret', systemRandom)
   })
 
-  it('hide secrets, codes and tokens from readers, and nothing else', () => {
+  it('hide secrets, codes and tokens from read-only tokens, and nothing else', () => {
     expect([clients, codes, tokens].map(maskedStringsOf)).deep.equal([
       ['client_secret'],
       ['code'],
@@ -80,12 +80,12 @@ describe('the entities of oauth2', () => {
     expect(tableOf(codes).logged).equal(false)
   })
 
-  it('address an application by client_id, and a token by its text', () => {
+  it('address an application by client_id, and a token by its value', () => {
     expect([tableOf(clients).alias, tableOf(tokens).alias]).deep.equal(['client_id', 'access_token'])
     expect(clients.paths).deep.equal({ all: 'oauth2', owned: 'oauth2' })
   })
 
-  it('refuse an application in a file whose secret nobody could know', async () => {
+  it('reject an application in a file whose secret would be generated and hashed, so that nobody could know it', async () => {
     const cases: [JsonObject, isRefused: boolean][] = [
       [{}, false],
       [{ hash_secret: true }, true],

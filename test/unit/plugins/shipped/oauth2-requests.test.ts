@@ -75,7 +75,7 @@ describe('a request to oauth2', () => {
   const resultOf = ({ status, body }: Outcome) => body?.error ?? status
 
   describe('at its endpoints', () => {
-    it('is recognized only by the end of its path, and refused unless it is a POST', async () => {
+    it('is recognized only by the end of its path, and rejected unless it is a POST', async () => {
       const cases = {
         '/a/oauth2/token/?x=1': 'The HTTP method GET is invalid for the token endpoint',
         '/oauth2/authorize': 'The HTTP method GET is invalid for the authorization endpoint',
@@ -167,7 +167,7 @@ describe('a request to oauth2', () => {
       }
     })
 
-    it('gets no refresh token back once tokens never expire, even with reuse_refresh_token', async () => {
+    it('gets no refresh token back if tokens never expire, even with reuse_refresh_token', async () => {
       const refresh_token = String((await token(byUser)).body?.refresh_token)
       await configure({ token_expiration: 0, reuse_refresh_token: true })
       const { status, body } = await token({ ...app, grant_type: 'refresh_token', refresh_token })
@@ -223,7 +223,7 @@ describe('a request to oauth2', () => {
       expect([status, request.callerToken]).deep.equal(['passes', body?.access_token])
     })
 
-    it('takes an empty parameter for a missing one, and refuses a NUL or a body above 64 KiB', async () => {
+    it('has an empty parameter treated as missing, and is rejected with a NUL or a body above 64 KiB', async () => {
       const target = '/oauth2/token?client_secret=secret&client_secret=&state='
       const { status, body } = await token({ ...byClient, client_id: 'app', client_secret: '' }, { target })
       expect([status, body?.state]).deep.equal([200, undefined])
@@ -319,7 +319,7 @@ describe('a request to oauth2', () => {
       expect(results).deep.equal(['passes', 'invalid_token', 'passes', 'invalid_token'])
     })
 
-    it('is refused with two tokens, or if the application is gone', async () => {
+    it('is rejected with two tokens, or if the application was deleted', async () => {
       expect(resultOf(await use({}, { target: '/?access_token=t&access_token=u' }))).equal('invalid_token')
       expect(resultOf(await use({ credential: 'gone' }))).equal('invalid_token')
     })
@@ -361,7 +361,7 @@ describe('the access token of a request to oauth2', () => {
     }
   })
 
-  it('is not searched for in a body of another type, and a failed read is not taken for a missing token', async () => {
+  it('is not searched for in a body of another type, and a failed read is not mistaken for a missing token', async () => {
     const take = async (type: string) =>
       takeHeaderToken(pluginRequest(body(type, new Error('reset'))), 'authorization', false)
     expect([await take('text/plain'), await take(formType).catch(String)]).deep.equal([

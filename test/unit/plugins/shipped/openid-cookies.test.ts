@@ -75,7 +75,7 @@ describe('the session cookie of openid-connect', () => {
   })
 })
 
-describe('the cookies of a sign-in that is under way', () => {
+describe('the cookies of a sign-in that is in progress', () => {
   const attempt = (state: string, jar: readonly string[] = []) =>
     new AttemptCookies(withCookies(jar.map((line) => line.split(';')[0]).join('; ')), settingsWith(), state)
   const begin = (state: string, target: string, jar: readonly string[] = []) =>
@@ -83,7 +83,7 @@ describe('the cookies of a sign-in that is under way', () => {
   const namesIn = (lines: readonly string[]) => lines.map((line) => line.split('=')[0])
   const pageOf = (length: number) => '/é?'.padEnd(length, 'x')
 
-  it('bring back a URL of up to 1,500 characters, or else its path, or else the root', () => {
+  it('restore a URL of up to 1,500 characters, or else its path, or else the root', () => {
     const cases: [target: string, cookies: number, kept?: string][] = [
       [pageOf(128), 1],
       [pageOf(129), 2],
@@ -103,7 +103,7 @@ describe('the cookies of a sign-in that is under way', () => {
     }
   })
 
-  it('keep three long URLs, and remove only their own at the end', () => {
+  it('keep the long URLs of three parallel sign-ins, and each sign-in removes only its own at the end', () => {
     const states = ['state-01', 'state-02', 'state-03']
     const jar: string[] = []
     for (const state of states) jar.push(...begin(state, pageOf(200) + state, jar))
@@ -138,7 +138,7 @@ describe('a request to openid-connect', () => {
     expect(states.filter(isGatewayState)).deep.equal([own, `${own}-again`])
   })
 
-  it('can show a page in a window or a frame, but not as an image', () => {
+  it('counts as able to show a page if it is for a window or a frame, but not for an image', () => {
     const shows = (...headers: string[]) => canShowPage(pluginRequest({ headers }))
     const destinations = ['document', 'iframe', 'frame', 'image', 'script']
     expect(destinations.filter((name) => shows('Sec-Fetch-Dest', name))).deep.equal([
@@ -152,7 +152,7 @@ describe('a request to openid-connect', () => {
     ])
   })
 
-  it('leads from a stale callback to a nearby page on the same host', () => {
+  it('is redirected from a stale callback to a nearby page on the same host', () => {
     const cases: [Partial<Settings>, path: string, page: string][] = [
       [{}, '/app/page', '/app/page'],
       [{}, '/cb', '/cb'],
@@ -177,7 +177,7 @@ describe('a request to openid-connect', () => {
     expect(cases.map((one) => landingOf(settingsWith(one), '/page'))).deep.equal(['/home', '/page', '/page'])
   })
 
-  it('needs a further sign-in only if its route asks the issuer for something new', () => {
+  it('needs another sign-in only if its route asks the issuer for something new', () => {
     const parameter = (value: string) => ({
       authorization_query_args_names: ['acr'],
       authorization_query_args_values: [value],
@@ -197,7 +197,7 @@ describe('a request to openid-connect', () => {
       ).equal(isEnough)
   })
 
-  it('needs no further sign-in after an upgrade', () => {
+  it('needs no new sign-in after an upgrade', () => {
     const wishes = requestedOptionsOf(settingsWith({ audience: ['api'], search_user_info: true }))
     expect(coversOptions(['wqs9Xf', '3RIaq9', 'user-info'], wishes)).equal(true)
     expect(coversOptions(undefined, wishes), 'a session of 0.3.0').equal(true)

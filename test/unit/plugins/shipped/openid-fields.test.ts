@@ -13,7 +13,7 @@ import {
 } from '../../../support/plugins/written-rows.ts'
 
 type Write = (config: JsonObject) => Promise<Written>
-/** An empty text expects nothing at all. */
+/** An empty string expects no message at all. */
 type Cases = readonly (readonly [config: JsonObject, text: string])[]
 
 const issuer = 'https://id.test'
@@ -46,7 +46,7 @@ describe('the configuration of openid-connect', () => {
       isForm,
     )
 
-  it('verifies certificates, checks preflights and demands a consumer unless told otherwise', async () => {
+  it('verifies certificates, checks preflights and demands a consumer by default', async () => {
     expect((await write({})).row).deep.include({
       ssl_verify: true,
       run_on_preflight: true,
@@ -73,7 +73,7 @@ describe('the configuration of openid-connect', () => {
     })
   })
 
-  it('accepts only the known words in fields with a choice', async () => {
+  it('accepts only the known values in enum fields', async () => {
     await expectChoices(write, {
       login_action: ['upstream', 'redirect'],
       session_cookie_same_site: ['Strict', 'Lax', 'None', 'Default'],
@@ -88,7 +88,7 @@ describe('the configuration of openid-connect', () => {
     await expectChoices(write, lists, true)
   })
 
-  it('refuses a second value where only one would be used', async () => {
+  it('rejects a second value where only one would be used', async () => {
     const values = { client_id: 'a', client_secret: 'a', client_auth: 'none', logout_redirect_uri: issuer }
     const pages = { login_redirect_uri: '/a', unauthorized_redirect_uri: '/a' }
     for (const [name, value] of Object.entries({ ...values, ...pages }))
@@ -98,7 +98,7 @@ describe('the configuration of openid-connect', () => {
       ])
   })
 
-  it('takes a string for a list with one value, and an empty list for none', async () => {
+  it('accepts a string as a list with one value, and an empty list as no value', async () => {
     const given = { client_secret: 's', client_auth: 'none', redirect_uri: `${issuer}/` }
     for (const isForm of [false, true])
       for (const [name, value] of Object.entries(given))
@@ -106,7 +106,7 @@ describe('the configuration of openid-connect', () => {
     expect((await write({ client_secret: [] })).row.client_secret).equal(null)
   })
 
-  it('refuses malformed values, and names their field', async () => {
+  it('rejects malformed values, and reports their field', async () => {
     const wrong: [name: string, ...values: JsonObject[string][]][] = [
       ['issuer', null, 'id.test'],
       ['token_endpoint', 'ftp://id.test'],
@@ -148,7 +148,7 @@ describe('the configuration of openid-connect', () => {
     ])
   })
 
-  it('adds session to the methods only for a sign-in that lacks it', async () => {
+  it('adds session to auth_methods only if they include a sign-in but lack it', async () => {
     for (const auth_methods of [['bearer'], ['session', 'authorization_code']])
       expect((await write({ auth_methods })).row.auth_methods).deep.equal(auth_methods)
     expect((await write({ auth_methods: 'authorization_code' }, true)).row.auth_methods).include('session')
@@ -174,7 +174,7 @@ describe('the configuration of openid-connect', () => {
     ])
   })
 
-  it('hides only the credentials of the client and the session secret from readers', () => {
+  it('hides only the credentials of the client and the session secret from read-only tokens', () => {
     expect(maskedStringsOf(openidConnect)).members(['client_id', 'client_secret', 'session_secret'])
   })
 
@@ -185,7 +185,7 @@ describe('the configuration of openid-connect', () => {
       expect(field).include({ referenceable: true, encrypted: true })
   })
 
-  it('counts as a way to a consumer only with consumer_claim', () => {
+  it('counts as identifying a consumer only with consumer_claim', () => {
     const roles = [null, [], ['sub']].map((consumer_claim) => roleOf('openid-connect', { consumer_claim }))
     expect(roles).deep.equal(['identifies', 'identifies', 'finds-consumers'])
   })
@@ -224,7 +224,7 @@ describe('the configuration of openid-connect', () => {
       expect((await write({ ...defaults, ...unset, ...records })).row).deep.equal(row)
     })
 
-    it('declares the type of each, so that forms and files are read accordingly', () => {
+    it('declares the type of each field, so that forms and files are read accordingly', () => {
       const aliases = openidConnect.schema?.fields.config?.shorthand_fields
       for (const [name, usual] of Object.entries(defaults))
         expect(aliases?.[name]?.type, name).equal(Array.isArray(usual) ? 'array' : typeof usual)
@@ -241,7 +241,7 @@ describe('the configuration of openid-connect', () => {
       expect((await write({ ...form, ...strings }, true)).refusal).equal('')
     })
 
-    it('refuses any other value, since the check that it asks for would be missing', async () => {
+    it('rejects any non-default value, since the check that it asks for would be missing', async () => {
       const others = Object.entries(defaults).map(([name, usual]) => ({
         [name]: typeof usual === 'boolean' ? !usual : 'other',
       }))
@@ -254,7 +254,7 @@ describe('the configuration of openid-connect', () => {
         await expectEach(write, 'refusal', [[config, unsupported]])
     })
 
-    it('refuses the later forms of fields unless all of their content can be kept', async () => {
+    it('rejects the newer forms of fields unless all of their content can be kept', async () => {
       const flat = { header: 'X-A', path: ['a'] }
       const entries = [null, { path: ['a'] }, { header: 'X-B', path: 'b' }, { header: 'X-B', path: [] }]
       await expectEach(write, 'refusal', [
@@ -301,14 +301,14 @@ describe('the configuration of oidc', () => {
     })
   })
 
-  it('accepts only the known words in fields with a choice', () =>
+  it('accepts only the known values in enum fields', () =>
     expectChoices(write, {
       bearer_only: ['yes', 'no'],
       unauth_action: ['auth', 'deny'],
       response_type: ['code'],
     }))
 
-  it('refuses missing and malformed values, and proxies of its own', async () => {
+  it('rejects missing and malformed values, and its own proxy settings', async () => {
     const wrong = {
       discovery: 'id.test',
       client_id: null,
@@ -338,11 +338,11 @@ describe('the configuration of oidc', () => {
       [{ redirect_uri: '/callback' }, ''],
     ]))
 
-  it('hides only the credentials of the client and the session secret from readers', () => {
+  it('hides only the credentials of the client and the session secret from read-only tokens', () => {
     expect(maskedStringsOf(oidc)).members(['client_id', 'client_secret', 'session_secret'])
   })
 
-  it('counts as a guard that finds no consumers', () => {
+  it('counts as a security plugin that identifies no consumers', () => {
     expect(roleOf('oidc', {})).equal('identifies')
   })
 })

@@ -25,7 +25,7 @@ const identified = (request: TypedRequest) => {
   request.credential = { id: 'earlier' }
 }
 
-describe('a request to an OpenID plugin', () => {
+describe('the request handling of an OpenID plugin', () => {
   let issuer: ScriptedIssuer
   let plugin: SocketlessPlugin
 
@@ -64,7 +64,7 @@ describe('a request to an OpenID plugin', () => {
         { method: 'POST', headers: form, body: `access_token=${token}` },
       ]
 
-      it('finds it only in the configured places', async () => {
+      it('finds the token only in the configured locations', async () => {
         for (const place of places) {
           await configure({ auth_methods: ['bearer'], bearer_token_param_type: [place] })
           const statuses = await Promise.all(sentIn(issuer.sign()).map(statusOf))
@@ -72,14 +72,14 @@ describe('a request to an OpenID plugin', () => {
         }
       })
 
-      it('takes the same token in several places as one, and an empty parameter as none', async () => {
+      it('treats the same token in several locations as one, and an empty parameter as none', async () => {
         await configure()
         const token = issuer.sign()
         for (const target of [`/?access_token=${token}`, '/?access_token='])
           expect(await statusOf({ target, headers: bearer(token) })).equal('passes')
       })
 
-      it('reads a form of up to 64 KiB whose type has any case and parameters, and no other body', async () => {
+      it('reads a form of up to 64 KiB whatever the case and parameters of its content type, and no other body', async () => {
         await configure({ auth_methods: ['bearer'] })
         const post = (type: string, length = 0) => {
           const body = `access_token=${issuer.sign()}&a=`.padEnd(length, 'x')
@@ -95,7 +95,7 @@ describe('a request to an OpenID plugin', () => {
         expect(await statusOf(broken).catch(String)).equal('Error: reset')
       })
 
-      it('hides it only in the configured places, and only with hide_credentials', async () => {
+      it('hides the token only in the configured locations, and only with hide_credentials', async () => {
         const token = issuer.sign()
         const parameters = `a=é&access_token=${token}`
         const sent = { target: `/?${parameters}`, headers: [...form, ...bearer(token)], body: parameters }
@@ -148,7 +148,7 @@ describe('a request to an OpenID plugin', () => {
         expect([await statusOf({ headers: bearer(token) }), issuer.count('keys')]).deep.equal(['passes', 0])
       })
 
-      it('refuses an introspected token that is inactive, expired or from another issuer', async () => {
+      it('rejects an introspected token that is inactive, expired or from another issuer', async () => {
         await configure()
         const cases: [JsonObject, Outcome['status']][] = [
           [{ iss: issuer.url, exp: 2001 }, 'passes'],
@@ -164,7 +164,7 @@ describe('a request to an OpenID plugin', () => {
         expect((await plugin.send({ headers: bearer('t0') })).body).deep.equal({ message: 'Unauthorized' })
       })
 
-      it('caches a refusal for five seconds and an approval for cache_ttl, unless the cache is off', async () => {
+      it('caches a rejection for five seconds and an approval for cache_ttl, unless the cache is off', async () => {
         await configure({ cache_ttl: 60 })
         const callsAfter = async (ms: number) => {
           plugin.clock.advance(ms)
@@ -178,7 +178,7 @@ describe('a request to an OpenID plugin', () => {
         expect([await callsAfter(0), await callsAfter(0)]).deep.equal([4, 5])
       })
 
-      it("returns 503 while the issuer refuses the gateway's own credentials, and caches nothing", async () => {
+      it("returns 503 while the issuer rejects the gateway's own credentials, and caches nothing", async () => {
         await configure()
         issuer.answers.introspection = [401, { error: 'invalid_client' }]
         expect(await statusOf({ headers: bearer('t') })).equal(503)
@@ -189,7 +189,7 @@ describe('a request to an OpenID plugin', () => {
         expect(await statusOf({ headers: bearer('t') })).equal('passes')
       })
 
-      it('refuses an opaque token unless the issuer or the configuration has an introspection endpoint', async () => {
+      it('rejects an opaque token unless the issuer or the configuration has an introspection endpoint', async () => {
         Object.assign(issuer, { published: { introspection_endpoint: null }, opaque: { t: active } })
         await configure()
         expect(await statusOf({ headers: bearer('t') })).equal(401)
@@ -197,7 +197,7 @@ describe('a request to an OpenID plugin', () => {
         expect(await statusOf({ headers: bearer('t') })).equal('passes')
       })
 
-      it('asks again for a client that arrives after the only other one has left', async () => {
+      it('calls the issuer again for a client that arrives after the only other client has disconnected', async () => {
         await configure()
         issuer.opaque.t = active
         const leaving = new AbortController()
@@ -213,7 +213,7 @@ describe('a request to an OpenID plugin', () => {
         expect(issuer.count('introspection')).equal(1)
       })
 
-      it('logs each refusal once, and nothing after it has stopped', async () => {
+      it('logs each rejection once, and nothing after it has stopped', async () => {
         await configure({ auth_methods: ['bearer'] })
         for (const ms of [10_000, 0, 0]) {
           await plugin.send({ headers: bearer('bad') })
@@ -247,7 +247,7 @@ describe('a request to an OpenID plugin', () => {
         }
       })
 
-      it('makes a credential of credential_claim alone, or else of the subject', async () => {
+      it('builds a credential from credential_claim alone, or else from the subject', async () => {
         await configure({ credential_claim: ['org', 'id'] })
         const token = issuer.sign({ org: { id: 7 }, name: 'Ann' })
         const { request } = await plugin.send({ headers: bearer(token) })
@@ -259,7 +259,7 @@ describe('a request to an OpenID plugin', () => {
         expect((await withClaims()).request.credential).deep.equal({ id: 'ann' })
       })
 
-      it('names the missing requirement in a 403 with the challenge of RFC 6750', async () => {
+      it('reports the missing requirement in a 403 with the challenge of RFC 6750', async () => {
         for (const kind of ['audience', 'scopes', 'roles', 'groups']) {
           await configure({ [`${kind}_required`]: ['x'] })
           const { body, headers } = await withClaims()
@@ -286,7 +286,7 @@ describe('a request to an OpenID plugin', () => {
         expect(request.authenticatedGroups).deep.equal(['a', '1', 'false'])
       })
 
-      it('refuses and logs groups that are left out only if the configuration needs them', async () => {
+      it('rejects and logs a token from which the issuer has omitted the groups, but only if the configuration needs them', async () => {
         const leftOut = "The issuer has left the caller's groups out of its token"
         const cases: [JsonObject, string | undefined][] = [
           [{ groups_required: ['a'] }, leftOut],
@@ -328,14 +328,14 @@ describe('a request to an OpenID plugin', () => {
       expect([await statusOf({ method: 'OPTIONS' }), await statusOf()]).deep.equal(['passes', 401])
     })
 
-    it('accepts the caller of an earlier plugin only with anonymous, and sends others to the issuer', async () => {
+    it('accepts a caller that an earlier plugin has identified only with anonymous, and sends others to the issuer', async () => {
       await configure()
       expect(await statusOf({ before: identified })).equal(302)
       await configure({ anonymous: 'guest' })
       expect([await statusOf({ before: identified }), await statusOf()]).deep.equal(['passes', 302])
     })
 
-    it('is explained without a call to the issuer or a log line', async () => {
+    it('works in troop explain without a call to the issuer or a log line', async () => {
       await configure({ logout_uri_suffix: '/out', backchannel_logout_uri_suffix: '/back' })
       const cases: [Sent, Outcome['status'], ...reason: string[]][] = [
         [{}, 302, `it redirects to the sign-in at ${issuer.url}`],
@@ -367,7 +367,7 @@ describe('a request to an OpenID plugin', () => {
         expect(await statusOf({ headers: ['Host', 'a b'] })).equal(400)
       })
 
-      it('shows the issuer neither the verifier nor one value for two purposes', async () => {
+      it('does not put the PKCE verifier in the authorization URL, nor reuse one random value for two purposes', async () => {
         await configure()
         const begun = await plugin.send()
         await plugin.send({ target: issuer.approve(locationOf(begun)), headers: cookiesFrom(begun) })
@@ -402,7 +402,7 @@ describe('a request to an OpenID plugin', () => {
         expect(await statusOf({ headers: session })).equal(401)
       })
 
-      it('sends only a GET to a further sign-in, and no script with a stale callback', async () => {
+      it("redirects only a GET to another sign-in, and does not redirect a script's request with a stale callback", async () => {
         await configure()
         const headers = await signIn()
         await configure({ scopes: ['more'], redirect_uri: 'http://test/cb' })
@@ -437,7 +437,7 @@ describe('a request to an OpenID plugin', () => {
         expect(rows()).length(5)
       })
 
-      it('ends a session for a missing consumer only if the user has opened the page', async () => {
+      it('ends a session for a missing consumer only on a real page load, not on a prefetch or an explain', async () => {
         await configure({ consumer_claim: ['sub'] })
         const headers = [...(await signIn()), ...page]
         plugin.catalog.onLookup = async () => {}
@@ -453,7 +453,7 @@ describe('a request to an OpenID plugin', () => {
         }
       })
 
-      it('is explained without a refresh or an extension of its session', async () => {
+      it('works in troop explain without a refresh or an extension of its session', async () => {
         await configure({ scopes: ['a'] })
         const first = await signIn()
         await configure({ scopes: ['b'] })
@@ -484,7 +484,7 @@ describe('a request to an OpenID plugin', () => {
         ])
       })
 
-      it('logs out although the issuer refuses the revocation or is away', async () => {
+      it('logs out although the issuer rejects the revocation or is unreachable', async () => {
         const config = { logout_uri_suffix: '/out', logout_revoke: true }
         await configure(config)
         const [one, other] = [await signIn(), await signIn()]
@@ -498,7 +498,7 @@ describe('a request to an OpenID plugin', () => {
       })
     })
 
-    it('takes a logout token only by POST at its path, and only if it is complete', async () => {
+    it('accepts a logout token only by POST at its path, and only if it is complete', async () => {
       await configure({ backchannel_logout_uri_suffix: '/back', auth_methods: ['session'] })
       const event = 'http://schemas.openid.net/event/backchannel-logout'
       const post = (claims: JsonObject, sent: Sent = {}) => {
@@ -515,7 +515,7 @@ describe('a request to an OpenID plugin', () => {
       expect([status, headers.toObject()]).deep.equal([200, { 'cache-control': 'no-store' }])
     })
 
-    it('takes no path for a logout unless one is configured', async () => {
+    it('treats no path as a logout unless one is configured', async () => {
       await configure({ auth_methods: ['session'] })
       expect(await statusOf({ method: 'POST', target: '/null' })).equal(401)
     })
@@ -563,7 +563,7 @@ describe('a request to an OpenID plugin', () => {
       ]).deep.equal(['passes', 403])
     })
 
-    it('caches introspection unless told not to, and has its own method for it with bearer_only', async () => {
+    it('caches introspection unless that is turned off, and has its own method for it with bearer_only', async () => {
       const common = {
         introspection_endpoint: `${issuer.url}/introspection`,
         introspection_endpoint_auth_method: 'client_secret_basic',
@@ -590,7 +590,7 @@ describe('a request to an OpenID plugin', () => {
       expect((await sent).status).equal(503)
     })
 
-    it('skips the paths of both filter lists, and identified callers only if told to', async () => {
+    it('skips the paths of both filter lists, and identified callers only if configured to', async () => {
       await configure({ ...byKeys, filters: '^/a$,,^/b$', ignore_auth_filters: '^/c$' })
       const statuses = await Promise.all(['/a', '/b', '/c', '/d'].map((target) => statusOf({ target })))
       expect([...statuses, await statusOf({ before: identified })]).deep.equal([
@@ -629,7 +629,7 @@ describe('a request to an OpenID plugin', () => {
     })
 
     describe('from a browser @slow', () => {
-      it('asks for its scopes, takes none from user info, and keeps a session after a 403', async () => {
+      it('requests its scopes, takes none from user info, and keeps a session after a 403', async () => {
         await configure({
           scope: 'openid admin',
           validate_scope: 'yes',
@@ -655,7 +655,7 @@ describe('a request to an OpenID plugin', () => {
         expect(await statusOf({ headers })).equal(401)
       })
 
-      it('goes to the configured page after a logout, with the ID token only if told to', async () => {
+      it('goes to the configured page after a logout, with the ID token only if configured to', async () => {
         const cases: [JsonObject, location: RegExp, revocations: number][] = [
           [
             { redirect_after_logout_uri: '/bye', redirect_after_logout_with_id_token_hint: 'yes' },

@@ -109,7 +109,7 @@ describe('the sessions of openid-connect', () => {
     expect(store.findNewest([stored.secret], settings, host.catalog.view())).equal(stored)
   })
 
-  it('outlast an upgrade, and so do logouts by the issuer', async () => {
+  it('remain valid after an upgrade, as do logouts by the issuer', async () => {
     const session_id = 'oidc-5a4a6fe0d4b06e6334355d537e121fe258fa9e0a69089e41e59045c96860a1d8'
     const data =
       'AAAAAAAAAAAAAAAAYlbav8tuwsIU-HhqRum1HxIrh33vEBI_HnaQBmIhGQFd8IdLI1P1NLcKsRTZeqKDlXPU_wMwoJ7DQR9gT9UB7frpA3HfUmD2bM23SdzkjrhjbL-0EwZOcVRS_tZ1lKqZsi0j8EsSHPlpaeD5S5UcvnXmuZq8gYB27CPyuY5_7-Eq3dD-CZie'
@@ -120,13 +120,13 @@ describe('the sessions of openid-connect', () => {
     expect(await begin()).equal(undefined)
   })
 
-  it('cannot be opened with the content of another row', async () => {
+  it('cannot be decrypted with the content of another row', async () => {
     const [one, other] = [await begin(), await begin()]
     await host.writer.update(sessions, { session_id: one.id }, { data: String(other.row.data) })
     expect([await find(one.secret), await store.read(one)]).deep.equal([undefined, undefined])
   })
 
-  it('are extended once after a quarter of the idle timeout, and then up to the absolute one', async () => {
+  it('are extended once after a quarter of the idle timeout, and then up to the absolute timeout', async () => {
     settings = await settingsWith({ session_idling_timeout: 100, session_absolute_timeout: 130 })
     const { secret } = await begin()
     async function useAfter(ms: number): Promise<[writes: number, leftMs: number]> {
@@ -167,21 +167,21 @@ describe('the sessions of openid-connect', () => {
     expect(await secretsOf(old, newer, twin)).deep.equal([twin.secret, newer.secret, old.secret])
   })
 
-  it('keep the one that leads to the others if their removal fails halfway', async () => {
+  it('keep the newest session, which links to the earlier ones, if their removal fails halfway', async () => {
     const [newest, earlier] = [await begin(), await begin()]
     host.writer.onWrite = failWrites
     await store.remove(newest, earlier).catch(() => {})
     expect(rows().map(({ session_id }) => session_id)).deep.equal([newest.id])
   })
 
-  it('are not replaced on the basis of an outdated read', async () => {
+  it('are not replaced on the basis of a stale read', async () => {
     const stored = await begin()
     expect(await store.replace(stored, { ...stored.session, failedAt: 1 })).not.equal(undefined)
     expect(await store.replace(stored, { ...stored.session, failedAt: 2 })).equal(undefined)
     expect((await store.read(stored))?.session.failedAt).equal(1)
   })
 
-  it("stay logged out for longer than an idle one can last, and other users' sessions stay valid", async () => {
+  it("stay logged out for longer than an idle session can last, and other users' sessions stay valid", async () => {
     await store.logOut(settings, 'sub', 'ann', 1000)
     await store.logOut(settings, 'sub', 'ann', 999)
     expect(leftMs()).above(30 * dayMs)
@@ -237,14 +237,14 @@ describe('the sessions of openid-connect', () => {
       [300, 270_000],
       [40, 30_000],
     ] as const)
-      it(`renew a token of ${lifeSeconds} s in the background after ${dueMs} ms`, async () => {
+      it(`renew a token with a lifetime of ${lifeSeconds} s in the background after ${dueMs} ms`, async () => {
         const stored = await beginRenewable(lifeSeconds)
         expect(await useAfter(dueMs - 1, stored)).deep.equal(['old', false])
         expect(await useAfter(1, stored)).deep.equal(['old', true])
         expect(await useAfter(0, stored)).deep.equal(['access-1', false])
       })
 
-    it('try an issuer that is away every ten seconds, and wait for it again after a minute', async () => {
+    it('retry an unreachable issuer every ten seconds, and wait for it again after a minute', async () => {
       const stored = await beginRenewable()
       issuer.answers.token = [503, {}]
       expect(await useAfter(300_000, stored)).deep.equal(['old', true])
@@ -278,7 +278,7 @@ describe('the sessions of openid-connect', () => {
       expect([(await second)?.session.grant.accessToken, issuer.count('token')]).deep.equal(['access-1', 1])
     })
 
-    it('log why the issuer has ended one', async () => {
+    it('log why the issuer has ended a session', async () => {
       const stored = await beginRenewable()
       issuer.refreshTokens.clear()
       expect(await useAfter(300_000, stored)).deep.equal([undefined, true])

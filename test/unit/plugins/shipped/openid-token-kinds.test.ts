@@ -25,17 +25,17 @@ describe('the kind of a token from an OpenID issuer', () => {
   const lookalikes = known.flatMap((type) => [`x${type}`, `${type}x`])
   const types = [...known, ...lookalikes, 'access.token', 'id.token', '', 1, ['Bearer'], ['at+jwt']]
 
-  it('lets the signature decide only about access tokens, ID tokens and those without a kind', () => {
+  it('lets a valid signature suffice only for access tokens, ID tokens and tokens without a kind', () => {
     expect(types.filter((type) => validateSigned(tokenOf(type)) === undefined)).deep.equal(known)
     expect(validateSigned(tokenOf(null, { typ: null }))).equal(undefined)
   })
 
-  it('is an ID token or at+jwt only by the whole name of that type', () => {
+  it('is an ID token or at+jwt only if the full type name matches', () => {
     expect(types.filter((type) => isIdToken(tokenOf(type)))).deep.equal(identity)
     expect(types.filter((type) => isAtJwt(tokenOf(type)))).deep.equal(atJwt)
   })
 
-  it('is an ID token if any of its marks is that of one', () => {
+  it('is an ID token if any of its type markers or claims indicates that', () => {
     expect(isIdToken(tokenOf('at+jwt', { tokenName: 'id_token' }))).equal(true)
     for (const claim of ['nonce', 'at_hash', 'c_hash', 's_hash'])
       expect(isIdToken(tokenOf('JWT', { [claim]: 'x' })), claim).equal(true)
@@ -62,7 +62,7 @@ describe('the claims of a token from an OpenID issuer', () => {
     expect(names.map((_, start) => callerNameOf(from(start)))).deep.equal(names)
   })
 
-  it('have an allowed audience if one of theirs is in the list', () => {
+  it('have an allowed audience if one of their audiences is in the list', () => {
     const lists = [['b', 'c'], ['c'], [], null]
     expect(lists.map((list) => hasAudience({ aud: ['a', 'b'] }, list))).deep.equal([
       true,

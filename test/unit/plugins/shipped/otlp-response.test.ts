@@ -5,7 +5,7 @@ import { encodeResponse } from '../../../support/plugins/otlp-receiver.ts'
 describe('a response of OTLP', () => {
   const partial = encodeResponse({ rejectedSpans: 200, errorMessage: 'tür '.repeat(500) })
 
-  it('tells how many spans were rejected, and the beginning of the reason', () => {
+  it('reports how many spans were rejected, and the beginning of the reason', () => {
     const unknownFields = Buffer.from([0x10, 7, 0x1a, 1, 8, 0x25, 1, 2, 3, 4])
     for (const body of [partial, Buffer.concat([unknownFields, partial]), partial.subarray(0, 1500)])
       expect(() => checkResponse(body))
@@ -13,7 +13,7 @@ describe('a response of OTLP', () => {
         .with.property('count', 200)
   })
 
-  it('is a success if it is empty, has only a warning, or is no protobuf', () => {
+  it('is a success if it is empty, has only a warning, or is not protobuf', () => {
     const warning = encodeResponse({ rejectedSpans: 0, errorMessage: 'use gzip' })
     const others = ['', 'OK', '{"partialSuccess":{}}', '\n<html>', '\n\x02\x08\xff', '\xff'.repeat(99)]
     for (const body of [warning, ...others.map((text) => Buffer.from(text, 'latin1'))])

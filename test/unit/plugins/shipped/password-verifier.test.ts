@@ -62,10 +62,10 @@ describe('password hashes', () => {
     for (const stored of bad) expect(isHashed(stored), String(stored)).equal(false)
   })
 
-  it('of Kong 0.8 are the SHA-1 of password and consumer ID', () => {
+  it('in the format of Kong 0.8 are the SHA-1 of password and consumer ID', () => {
     const id = '4c5d0a3e-1111-4111-8111-111111111111'
     const stored = '2ac4ff2136bc8815f28b0e341c685e88383f6111'
-    // As sha1sum has it.
+    // Computed with sha1sum.
     expect(isOldPassword('sesame', stored, id)).equal(true)
     expect(oldHash('sesame', id)).equal(stored)
     expect(isOldPassword('Sesame', stored, id)).equal(false)
@@ -73,7 +73,7 @@ describe('password hashes', () => {
     expect(isOldPassword('sesame', stored.toUpperCase(), id)).equal(false)
   })
 
-  it('of such a SHA-1 match its password, and not the SHA-1 in place of a password @slow', async () => {
+  it('that wrap a SHA-1 of Kong 0.8 match the original password, but not the SHA-1 itself @slow', async () => {
     const id = '4c5d0a3e-1111-4111-8111-111111111111'
     const digest = oldHash('sesame', id)
     const stored = await hashDigest(digest, systemRandom)
@@ -159,7 +159,7 @@ describe('PasswordVerifier', () => {
     }
   })
 
-  it('refuses requests with 503 when too many wait', async () => {
+  it('rejects requests with 503 when too many wait', async () => {
     const credential = row(cheapHash('sesame'))
     const asked = Array.from({ length: 251 }, (_, i) => passwords.isRight(credential, 'bob', `wrong ${i}`))
     const refusal = (() => {

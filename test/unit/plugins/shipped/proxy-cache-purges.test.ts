@@ -17,7 +17,7 @@ describe('purges of proxy-cache', () => {
     string,
     { cache: SharedCache; host: AdminHost; answers: QueryHandlers; isUnreachable: boolean }
   >
-  /** Resolves once the nodes were asked so many times. */
+  /** Resolves once the nodes have been called this many times. */
   let asked: { times: number; wait: PromiseWithResolvers<void> }
 
   beforeEach(() => {
@@ -61,11 +61,11 @@ describe('purges of proxy-cache', () => {
     const { promise } = asked.wait
     clock.advance(5000)
     await promise
-    // What follows on the replies.
+    // Lets the handlers of the replies run.
     await new Promise(setImmediate)
   }
 
-  it('drops responses everywhere, and names who cannot be reached', async () => {
+  it('drop responses on all nodes, and report the unreachable nodes', async () => {
     node('b').isUnreachable = true
     const purge = await purgeAll(node('a').host, { key })
     expect(purge).deep.equal({
@@ -75,7 +75,7 @@ describe('purges of proxy-cache', () => {
     expect(holders()).deep.equal(['b'])
   })
 
-  it('answers and sends the message that nodes of 0.2.0 know', async () => {
+  it('accept and send the message format of 0.2.0 nodes', async () => {
     expect(await node('a').answers['purge-responses']?.({ key })).deep.equal({ isFound: true })
     const received: unknown[] = []
     node('b').answers = {
@@ -88,7 +88,7 @@ describe('purges of proxy-cache', () => {
     expect(received).deep.equal([{ key }])
   })
 
-  it('reaches them when they are back, and leaves the others alone', async () => {
+  it('reach unreachable nodes when they are back, without purging the other nodes again', async () => {
     node('b').isUnreachable = true
     await purgeAll(node('a').host)
     store('c')

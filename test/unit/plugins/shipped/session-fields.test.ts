@@ -29,7 +29,7 @@ describe('the configuration of session', () => {
       ](warning)
   })
 
-  it('takes each field of Kong 3.1 under its new name, also from a form', async () => {
+  it('accepts each field of Kong 3.1 under its new name, also from a form', async () => {
     const former = {
       cookie_idletime: '5',
       cookie_samesite: 'None',
@@ -56,7 +56,7 @@ describe('the configuration of session', () => {
     expect(await fileErrorsOf('session', { hash_subject: true })).include('hash_subject')
   })
 
-  it('hides only the secret from readers, which is enough to pass as any consumer', () => {
+  it('masks only the secret for read-only tokens, since it is enough to impersonate any consumer', () => {
     const [plugins, row] = [entityNamed('plugins'), { name: 'session' }]
     expect(maskedStringsOf(session)).deep.equal(['secret'])
     expect([secretsGrantAccess(plugins, row), declaredRole(plugins.traitsOf?.(row), {})]).deep.equal([
@@ -69,11 +69,11 @@ describe('the configuration of session', () => {
 describe('a stored session', () => {
   const entity = entityNamed('sessions')
 
-  it('hides its id and its data from readers', () => {
+  it('hides its id and its data from read-only tokens', () => {
     expect(maskedStringsOf(entity)).members(['session_id', 'data'])
   })
 
-  it('is addressed by session_id, is deleted when it expires, and is no part of the configuration', () => {
+  it('is addressed by session_id, is deleted when it expires, and is not part of the configuration', () => {
     expect(tableOf(entity)).include({ alias: 'session_id', expires: 'expires_at' })
     expect(entity.isIssued).equal(true)
   })

@@ -57,8 +57,8 @@ describe('a request to the session plugin', () => {
     ),
   ]
 
-  describe('for its cookies', () => {
-    it('gets the configured attributes, and the safe ones for null', async () => {
+  describe('with session cookies', () => {
+    it('gets the configured cookie attributes, and safe defaults for null', async () => {
       const unset = {
         cookie_name: null,
         remember_cookie_name: null,
@@ -89,7 +89,7 @@ describe('a request to the session plugin', () => {
       }
     })
 
-    it('passes with none of another audience, and with none behind eight others', async () => {
+    it('is not authenticated by a cookie of another audience, or by one that follows eight other session cookies', async () => {
       await configure()
       const login = await logIn()
       const behind = async (count: number) => {
@@ -101,7 +101,7 @@ describe('a request to the session plugin', () => {
       expect(await userOf(login)).equal(undefined)
     })
 
-    it('passes until just before each timeout', async () => {
+    it('is authenticated until just before each timeout', async () => {
       for (const name of ['idling_timeout', 'rolling_timeout', 'absolute_timeout']) {
         await configure({ [name]: 10 })
         const login = await logIn()
@@ -118,7 +118,7 @@ describe('a request to the session plugin', () => {
       [{ idling_timeout: 0, rolling_timeout: 100 }, 75],
     ]
     for (const [config, dueSeconds] of renewals)
-      it(`gets a new one after ${dueSeconds} s with ${JSON.stringify(config)}`, async () => {
+      it(`gets a new cookie after ${dueSeconds} s with ${JSON.stringify(config)}`, async () => {
         await configure(config)
         const login = await logIn()
         pass(dueSeconds - 1)
@@ -144,7 +144,7 @@ describe('a request to the session plugin', () => {
       }
     })
 
-    it('passes with a replaced one for stale_ttl, and with the other one as before', async () => {
+    it('is accepted with a replaced cookie for stale_ttl, while its other cookie works as before', async () => {
       await configure({ storage: 'kong', rolling_timeout: 100, stale_ttl: 5, remember: true })
       const login = await logIn()
       pass(80)
@@ -158,7 +158,7 @@ describe('a request to the session plugin', () => {
       expect([await passes('session'), await passes('remember')]).deep.equal([false, true])
     })
 
-    it('keeps one valid that was only marked as used while the other one was renewed', async () => {
+    it('keeps a cookie valid that was only marked as used while the other cookie was renewed', async () => {
       await configure({ storage: 'kong', remember: true, remember_rolling_timeout: 100 })
       const login = await logIn()
       pass(80)
@@ -169,7 +169,7 @@ describe('a request to the session plugin', () => {
       expect((await plugin.send({ headers: only('session', next) })).request.consumer).equal(bob)
     })
 
-    it("renews none that belongs to another user's session", async () => {
+    it("renews no cookie that belongs to another user's session", async () => {
       await configure({ remember: true, remember_rolling_timeout: 10 })
       const [own, other] = [await logIn(), await logIn(as(plugin.addConsumer('ann')))]
       pass(8)
@@ -178,7 +178,7 @@ describe('a request to the session plugin', () => {
     })
   })
 
-  describe('for its caller', () => {
+  describe('and the identity of its caller', () => {
     const byKey =
       (credential: Row, consumer = bob) =>
       (request: TypedRequest) => {
@@ -267,7 +267,7 @@ describe('a request to the session plugin', () => {
     })
   })
 
-  describe('for a logout', () => {
+  describe('that is a logout', () => {
     const logout = { method: 'POST', target: '/?session_logout' }
     const bodyOf = (type: string, body: string | Error) => ({
       method: 'POST',
@@ -276,7 +276,7 @@ describe('a request to the session plugin', () => {
     })
     const form = (body: string | Error) => bodyOf('application/x-www-form-urlencoded', body)
 
-    it('counts only in the configured places', async () => {
+    it('is recognized only by the configured methods and parameters', async () => {
       const reads = { read_body_for_logout: true }
       const cases: [JsonObject, Sent, Outcome['status']][] = [
         [{}, { ...logout, method: 'DELETE' }, 200],
@@ -306,7 +306,7 @@ describe('a request to the session plugin', () => {
       )
     })
 
-    it('ends no session and begins none if it is only explained', async () => {
+    it('ends no session and begins none in troop explain', async () => {
       await configure({ storage: 'kong' })
       expect((await use(await logIn(), { ...logout, isExplained: true })).status).equal(200)
       await plugin.send({ after: as(bob), isExplained: true })
@@ -387,7 +387,7 @@ describe('the rows of the session plugin', () => {
   const isSettled = (promise: unknown) =>
     Promise.race([Promise.resolve(promise).then(() => true), setImmediate(false)])
 
-  it('are awaited for two seconds after a login, and a pending one may come for five minutes', async () => {
+  it('are awaited for two seconds after a login, and a pending row may still arrive for five minutes', async () => {
     const reading = read()
     await pass(1980)
     expect(await isSettled(reading)).equal(false)
@@ -402,7 +402,7 @@ describe('the rows of the session plugin', () => {
     expect(rows.mayStillArrive({ ...ticket, isPending: true })).equal(false)
   })
 
-  it('end at their time, or never', async () => {
+  it('expire at their expiry time, or never if they have none', async () => {
     await rows.insert('id', fresh).waited
     await rows.insert('endless', { ...fresh, endsAt: Infinity }).waited
     expect(await read()).deep.equal(fresh)
@@ -433,7 +433,7 @@ describe('the rows of the session plugin', () => {
     expect(await isSettled(rows.insert('fourth', fresh).waited)).equal(false)
   })
 
-  it('hold 1,000 delayed writes at most, and take new ones once these have ended @slow', async () => {
+  it('hold 1,000 delayed writes at most, and accept new ones once these have ended @slow', async () => {
     await rows.insert('quick', fresh).waited
     host.writer.onWrite = away
     const insertions = Array.from({ length: 1001 }, (_, n) => rows.insert(`id-${n}`, fresh))

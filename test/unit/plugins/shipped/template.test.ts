@@ -23,7 +23,7 @@ const render = (text: string) => parseTemplate(text)(tables)
 
 describe('templates', () => {
   for (const [template, text] of subsetTemplates)
-    it(`make ${JSON.stringify(text)} of ${template}`, () => expect(render(template)).equal(text))
+    it(`render ${template} as ${JSON.stringify(text)}`, () => expect(render(template)).equal(text))
 
   const faults: readonly (readonly [template: string, fault: string])[] = [
     ['$(1 +)', "<expression> expected near ')'"],
@@ -31,7 +31,7 @@ describe('templates', () => {
     [`$(${'('.repeat(10_000)}1`, 'a closing bracket is missing'],
   ]
   for (const [template, fault] of faults)
-    it(`refuse ${template.slice(0, 40)}`, () => expect(() => parseTemplate(template)).throw(fault))
+    it(`reject ${template.slice(0, 40)}`, () => expect(() => parseTemplate(template)).throw(fault))
 
   it('fail where Lua does: a missing value has no methods', () => {
     expect(() => render('$(headers.none:sub(1, 2))')).throw('a template requires a string, got nil')
@@ -40,12 +40,12 @@ describe('templates', () => {
     expect(() => render('$(headers.id < 5)')).throw(TypeError)
   })
 
-  it('take time in proportion to the text, whatever the pattern', () => {
+  it('take time that is linear in the input, whatever the pattern', () => {
     const match = parseTemplate("$(headers.a:match('.-a.-a.-a.-a.-b$'))")
     expect(match({ ...tables, headers: () => 'a'.repeat(30_000) })).equal('')
   })
 
-  it('encode what would leave a path, and refuse dot segments', () => {
+  it('encode characters that would escape from a path, and reject dot segments', () => {
     const encodeForPath = (value: string) => encodeForUri(value, '/v2/')
     expect(encodeForPath('a/b%20c?d#e%')).equal('a/b%20c%3Fd%23e%25')
     for (const value of [
@@ -63,7 +63,7 @@ describe('templates', () => {
     for (const value of ['...', 'a..b', '.well-known/x', 'a.b']) expect(encodeForPath(value)).equal(value)
   })
 
-  it('keep the value of a parameter in a URI from adding others', () => {
+  it('keep the value of a parameter in a URI from injecting other parameters', () => {
     const fill = (uri: string, value: string) =>
       parseTemplate(uri, { encode: encodeForUri })({ ...tables, headers: () => value })
     expect(fill('/$(headers.a)?id=$(headers.a)&b=1', 'a+b&admin=1')).equal(

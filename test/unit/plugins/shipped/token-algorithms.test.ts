@@ -4,7 +4,7 @@ import { unsignedInteger } from '../../../../src/base/net/der.ts'
 import { signatureOf, verifier } from '../../../../src/plugins/kit/auth/token-algorithms.ts'
 
 describe('signatures of ECDSA', () => {
-  it('writes their numbers in the shortest form without a sign (X.690, 8.3)', () => {
+  it('have their numbers written in the shortest unsigned form (X.690, 8.3)', () => {
     const written = ['00000000', '00007f01', '00008001', 'ff000000'].map((hex) =>
       unsignedInteger(Buffer.from(hex, 'hex')).toString('hex'),
     )
@@ -16,7 +16,7 @@ describe('signatures of ECDSA', () => {
     ['ES384', 'P-384'],
     ['ES512', 'P-521'],
   ] as const) {
-    it(`accepts ${algorithm} only with two numbers of the curve's size (RFC 7518, 3.4)`, () => {
+    it(`are accepted for ${algorithm} only with two numbers of the curve's size (RFC 7518, 3.4)`, () => {
       const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve })
       const verify = verifier(algorithm, Buffer.from(publicKey.export({ type: 'spki', format: 'pem' })))
       const signature = signatureOf(

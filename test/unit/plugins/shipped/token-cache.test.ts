@@ -9,7 +9,7 @@ describe('TokenCache', () => {
   let tokens: TokenCache
   let verified: string[]
 
-  /** Of one row, as each has its own. */
+  /** Returns the verifier of one credential row, since each row has its own. */
   const verifier =
     (name: string, isRight = true): Verify =>
     (signed) => {
@@ -39,7 +39,7 @@ describe('TokenCache', () => {
     expect(verified.map((line) => line.split(':')[0])).deep.equal(['first', 'second', 'third', 'first'])
   })
 
-  it('verifies a token that others have displaced only for another key @slow', () => {
+  it('verifies a token that other tokens have displaced again only if the key has changed @slow', () => {
     const verify = verifier('one')
     const texts = Array.from({ length: 6000 }, (_, exp) => signedToken({ exp }, 'secret'))
     for (const token of [...texts, ...texts]) isSigned(token, verify)

@@ -37,11 +37,11 @@ describe('the secret parameters of a logged URL', () => {
     expect(new SecretParameters().mask('/a=1=2', true)).to.equal('/a=1=2')
   })
 
-  it('include the login of a whole URL, but no other text with an @', () => {
+  it('include the credentials of an absolute URL, but no other text with an @', () => {
     for (const url of ['HTTPS://X@a.test/b@c', 'https://a.test/b@c', '/to/https://b@c']) expectMasked(url)
   })
 
-  it('include the names of each plugin that the catalog has ever had', () => {
+  it('include the parameter names of each plugin that the catalog has ever had', () => {
     const calls: unknown[] = []
     const plugins: Projection = {
       rebuild: () => ({ add: (row) => ({ ...row, isKept: true }), commit: () => void calls.push('commit') }),

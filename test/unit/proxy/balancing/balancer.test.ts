@@ -7,7 +7,7 @@ describe('Balancer', () => {
   const hashing = { algorithm: 'consistent-hashing', hash_on: 'ip' }
   const even = (count: number) => Array.from({ length: count }, () => 100)
 
-  /** Tries targets until one comes again. */
+  /** Tries targets until one repeats. */
   function triedBy(balancer: Balancer, value?: string): string[] {
     const tried: TargetAddress[] = []
     for (
@@ -29,7 +29,7 @@ describe('Balancer', () => {
     expect(upstream.count(900)).to.deep.equal([100, 100, 100, 0, 100, 100, 100, 100, 100, 100])
   })
 
-  it('keeps shares even while verdicts change all the time', () => {
+  it('keeps shares even while health states change all the time', () => {
     const upstream = new SharedUpstream(even(10))
     const counts = even(10).map(() => 0)
     for (let i = 0; i < 2000; i++) {
@@ -41,14 +41,14 @@ describe('Balancer', () => {
 
   for (const row of [{}, { algorithm: 'least-connections' }, { algorithm: 'latency' }, hashing]) {
     describe(row.algorithm ?? 'round-robin', () => {
-      it('tries each target once before any comes again', () => {
+      it('tries each target once before it repeats any', () => {
         for (const count of [1, 2, 5, 20]) {
           const upstream = new SharedUpstream([...even(count - 1), 1], row)
           expect(new Set(triedBy(upstream.balancers[0] as Balancer, 'x')).size).to.equal(count)
         }
       })
 
-      it('chooses no address that is down or gone', () => {
+      it('chooses no address that is down or removed', () => {
         const upstream = new SharedUpstream(even(4), row)
         upstream.setHealth(0, false)
         upstream.memories[1]?.setPresence(false)
@@ -71,7 +71,7 @@ describe('Balancer', () => {
     })
   }
 
-  it('gives a request to the address with the fewest open ones, over all workers', () => {
+  it('gives a request to the address with the fewest open requests, over all workers', () => {
     const upstream = new SharedUpstream([100, 100, 200], { algorithm: 'least-connections' }, 2)
     const open = [0, 0, 0]
     for (let i = 0; i < 40; i++) {
@@ -106,7 +106,7 @@ describe('Balancer', () => {
     expect(counts).to.deep.equal([10, 50, 50])
   })
 
-  it('counts failures of all workers together, and reports a change of the verdict once', () => {
+  it('counts failures of all workers together, and reports a change of the health state once', () => {
     const upstream = new SharedUpstream(even(2), { healthchecks: { passive: passiveChecks(3) } }, 8)
     const targets = upstream.balancers.map((balancer) => {
       const first = balancer.choose([]) as TargetAddress
@@ -146,12 +146,12 @@ describe('Balancer', () => {
         else expect(after[i]).to.equal(address)
     })
 
-    it('shares values by weight, and takes any number of targets', () => {
+    it('shares values by weight, and supports any number of targets', () => {
       const upstream = new SharedUpstream([300, 100], hashing)
       const [balancer] = upstream.balancers as [Balancer]
       const share = mapOf(balancer).filter((address) => address === '10.0.0.0').length / values.length
       expect(share).to.be.within(0.65, 0.85)
-      // More points than slots would never find a free one.
+      // More points than slots would never find a free slot.
       const crowded = new SharedUpstream(even(2000), { ...hashing, slots: 10 })
       expect(crowded.balancers[0]?.choose([], 'x')).to.not.equal(undefined)
     })

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { passiveChecks } from '../../../support/proxy/balanced.ts'
 import { type Server, TimedService, type TimedServiceOptions } from '../../../support/proxy/timed-service.ts'
 
-describe('faulty targets', () => {
+describe('failing targets', () => {
   const started: TimedService[] = []
   const healthy = { ms: 40 }
 
@@ -36,7 +36,7 @@ describe('faulty targets', () => {
       }
 
       for (const [name, fault] of Object.entries(faults))
-        it(`get no more than their turns if one ${name}`, () => {
+        it(`get no more than their round-robin share if one ${name}`, () => {
           const service = start([{ ms: 5 }, healthy, healthy], options)
           service.run(6, 60)
           service.servers[0] = fault
@@ -46,7 +46,7 @@ describe('faulty targets', () => {
           expect(service.attempts[0]).to.be.at.most(80 + 6)
         })
 
-      it('get no more than their turns if one fails every second request', () => {
+      it('get no more than their round-robin share if one fails every second request', () => {
         const service = start([failingEvery(2, 1), healthy, healthy], options)
         service.run(6, 60)
         service.attempts.fill(0)
@@ -64,13 +64,13 @@ describe('faulty targets', () => {
           expect(service.attempts[0]).to.be.below(30)
         })
 
-      it('get no more than their turns among many targets', () => {
+      it('get no more than their round-robin share among many targets', () => {
         const service = start([{ ms: 1, status: 503 }, ...Array(19).fill(healthy)], options)
         service.run(40, 400)
         expect(service.attempts[0]).to.be.at.most(20 + 1)
       })
 
-      it('get no more than their turns if the clients leave before any time-out', () => {
+      it('get no more than their round-robin share if the clients disconnect before any time-out', () => {
         const service = start(['hangs', healthy, healthy], options)
         service.run(6, 240, { patienceMs: 50 })
         expect(service.results.left).to.be.at.most(80)
@@ -87,7 +87,7 @@ describe('faulty targets', () => {
     })
   }
 
-  describe('with latency', () => {
+  describe('with the latency algorithm', () => {
     const options = { upstream: { algorithm: 'latency' }, service: { read_timeout: 60_000 } }
 
     it('are tried again after one slow response', () => {
@@ -121,11 +121,11 @@ describe('faulty targets', () => {
     })
   })
 
-  describe('that requests have taken out', () => {
+  describe('that passive health checks have marked unhealthy', () => {
     const healthchecks = { passive: passiveChecks(1, 1) }
     const failing = { ms: 1, status: 503 }
 
-    /** Returns a service whose faulty servers are out, and whose counts begin then. */
+    /** Returns a service whose failing servers are marked unhealthy, and whose counts begin then. */
     async function takeOut(servers: readonly Server[], options: TimedServiceOptions = {}) {
       const service = start(servers, { ...options, upstream: { healthchecks, ...options.upstream } })
       for (let i = 0; i < 20; i++) service.send({ clientAddress: `client ${i}` })
@@ -135,7 +135,7 @@ describe('faulty targets', () => {
       return service
     }
 
-    it('get one trial on the node after 10 s, and then after twice the time, up to 5 minutes', async () => {
+    it('get one trial request per node after 10 s, and then after twice the time, up to 5 minutes', async () => {
       const service = await takeOut([failing, healthy])
       const trialSeconds: number[] = []
       for (let second = 0; second <= 920; second += 5) {
@@ -149,7 +149,7 @@ describe('faulty targets', () => {
     })
 
     for (const status of [200, 404])
-      it(`return after a trial with status ${status}, which ends the outage`, async () => {
+      it(`become healthy after a trial request with status ${status}, which ends the outage`, async () => {
         const service = await takeOut([failing, healthy])
         service.servers[0] = { ms: 1, status }
         await service.pass(10_000)
@@ -161,7 +161,7 @@ describe('faulty targets', () => {
       })
 
     for (const fault of ['refuses', 'hangs', 'vanished', failing] as const)
-      it(`cost neither the request nor a retry when a trial fails: ${JSON.stringify(fault)}`, async () => {
+      it(`neither fail the request nor use up a retry when a trial fails: ${JSON.stringify(fault)}`, async () => {
         const service = await takeOut([failing, healthy, healthy], {
           service: { retries: 1, connect_timeout: 60_000 },
         })
@@ -185,7 +185,7 @@ describe('faulty targets', () => {
       expect([service.attempts, service.results]).to.deep.equal([[1, 1], { 200: 1, 503: 1 }])
     })
 
-    it('return when all are out', async () => {
+    it('are used again when all targets are unhealthy', async () => {
       const service = await takeOut(['refuses', 'refuses'])
       service.servers[1] = healthy
       await service.burst(1, 10_000)
@@ -194,7 +194,7 @@ describe('faulty targets', () => {
       expect(service.healths).to.deep.equal(['UNHEALTHY', 'HEALTHY'])
     })
 
-    it('return when too few are left for the threshold', async () => {
+    it('are used again when too few healthy targets are left for the threshold', async () => {
       const upstream = { healthchecks: { ...healthchecks, threshold: 60 } }
       const service = await takeOut([failing, healthy], { upstream })
       service.servers[0] = healthy
@@ -204,7 +204,7 @@ describe('faulty targets', () => {
       expect(service.upstream.isServing).to.equal(true)
     })
 
-    it('are tried only by their own clients with hashing', async () => {
+    it('get trial requests only from the clients that hash to them, with consistent hashing', async () => {
       const upstream = { algorithm: 'consistent-hashing', hash_on: 'ip' }
       const serversOf = async (service: TimedService) => {
         const servers: number[] = []
@@ -224,7 +224,7 @@ describe('faulty targets', () => {
       }
     })
 
-    it('stay out once they are marked by hand, even during a trial', async () => {
+    it('stay unhealthy once they are marked by hand, even during a trial', async () => {
       const service = await takeOut([failing, healthy])
       service.servers[0] = healthy
       await service.pass(10_000)
@@ -236,7 +236,7 @@ describe('faulty targets', () => {
       expect([service.attempts[0], service.healths[0]]).to.deep.equal([1, 'UNHEALTHY'])
     })
 
-    it('stay out if they are marked by hand before the main thread hears of their failure', async () => {
+    it('stay unhealthy if they are marked by hand before the main thread is notified of their failure', async () => {
       const service = start([failing], { upstream: { healthchecks } })
       service.send()
       service.clock.advance(1)
@@ -255,7 +255,7 @@ describe('faulty targets', () => {
       expect([service.attempts, service.results]).to.deep.equal([[1, 1], { 200: 1 }])
     })
 
-    it('keep their schedule when the upstream changes', async () => {
+    it('keep their trial schedule when the upstream changes', async () => {
       const service = await takeOut([failing, healthy])
       await service.pass(9000)
       service.configure({ healthchecks, slots: 100 })

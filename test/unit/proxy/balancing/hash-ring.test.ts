@@ -31,7 +31,7 @@ describe('HashRing', () => {
   const digestOf = (entries: readonly RingEntry[], targets?: number, slots?: number) =>
     hash('sha256', ownersOf(2000, entries, targets, slots).join()).slice(0, 12)
 
-  it('agrees with Kong on several ports, beside a target without weight', () => {
+  it('agrees with Kong on several ports, together with a target without weight', () => {
     const entries = [entry('10.0.0.9', 80), entry('10.0.0.10', 80, 50), entry('10.0.0.10', 8080, 200)]
     expect(digestOf(entries, 4)).to.equal('30ce71acb43f')
   })

@@ -56,7 +56,7 @@ describe('the hashed value of a request', () => {
     it(`is the ${name}`, () => expect(hashedBy(row)).to.equal(expected))
   }
 
-  it('is the value that plugins have put in place of the one of the client', () => {
+  it("is the value that plugins have put in place of the client's value", () => {
     const sent = Headers.from(['X-Team', 'sent', 'x_team', 'sent', 'Cookie', 'added=sent'])
     const changes = { incoming: { headers: sent, target: '/?added=sent' } }
     expect(hashedBy({ hash_on: 'header', hash_on_header: 'x_team' }, changes)).to.equal('set')
@@ -81,7 +81,7 @@ describe('the hashed value of a request', () => {
     expect(hashedBy({ hash_on: 'consumer' }, { credential })).to.equal('k')
   })
 
-  it('is that of the fallback if the first source gives none', () => {
+  it('comes from hash_fallback if the first source has no value', () => {
     const fallback = { hash_fallback: 'header', hash_fallback_header: 'x-session' }
     expect(hashedBy({ hash_on: 'consumer', ...fallback })).to.equal('a, b')
     expect(hashedBy({ hash_on: 'ip', ...fallback })).to.equal('10.1.1.1')

@@ -61,7 +61,7 @@ describe('HealthMonitor', () => {
     for (const balancing of [early, late]) expect(balancing.find('a')).to.equal(undefined)
   })
 
-  it('tells workers the new addresses before it closes the old ones', () => {
+  it('sends workers the new addresses before it closes the old ones', () => {
     update('a', { '10.0.0.1:80': 1 })
     const balancing = connect(1)
     const address = monitor.find('a')?.findAddress(1)
@@ -88,7 +88,7 @@ describe('HealthMonitor', () => {
     expect([balancing.find('a'), target.state.isRemoved]).to.deep.equal([undefined, true])
   })
 
-  it('keeps the former name of an upstream that is renamed with its service, until the write has settled', async () => {
+  it('keeps the previous name of an upstream that is renamed with its service, until the write has settled', async () => {
     const balancing = connect(1)
     update('a', { '10.0.0.1:80': 1 })
     const upstream = upstreamRow('b', { id: 'a' })
@@ -100,7 +100,7 @@ describe('HealthMonitor', () => {
     expect([balancing.find('a'), balancing.find('b')?.name]).to.deep.equal([undefined, 'b'])
   })
 
-  it('gives a former name to the upstream that has it now', async () => {
+  it('gives a previous name to the upstream that has it now', async () => {
     const balancing = connect(1)
     for (const name of ['a', 'b']) update(name, {})
     const swapped = [upstreamRow('b', { id: 'a' }), upstreamRow('a', { id: 'b' })]
@@ -125,7 +125,7 @@ describe('HealthMonitor', () => {
     expect(choose(balancing, 'a').target.address).to.equal('10.0.0.2')
   })
 
-  it('keeps the verdict of an address that a name has twice', async () => {
+  it('keeps the health state of an address that a name resolves to twice', async () => {
     addresses = [1, 2].map(() => ({ address: '10.0.0.1', family: 4 }))
     update('a', { 'a.test:80': 1 })
     await nextTurn()
@@ -148,7 +148,7 @@ describe('HealthMonitor', () => {
     expect(choose(balancing, 'b').target.address).to.equal('10.0.0.1')
   })
 
-  it('learns why requests fail without health checks, from a worker once a second', async () => {
+  it('receives the reasons of failed requests without health checks, from a worker once a second', async () => {
     update('a', { '10.0.0.1:80': 1 })
     const { balancer, target } = choose(connect(1), 'a')
     const reason = () => monitor.find('a')?.addressReports[0]?.lastFailure?.reason
@@ -161,7 +161,7 @@ describe('HealthMonitor', () => {
     expect(reason()).to.equal('status 500')
   })
 
-  it('forgets the open requests of a worker that has ended', () => {
+  it('forgets the open requests of a worker that has exited', () => {
     update('a', { '10.0.0.1:80': 1 })
     const { balancer, target } = choose(connect(1), 'a')
     balancer.begin(target)
@@ -220,7 +220,7 @@ describe('HealthMonitor', () => {
     expect(settled).to.deep.equal(['slow', 'quick'])
   })
 
-  it('waits only once for a name about which no answer comes', () => {
+  it('waits only once for a name whose DNS query gets no response', () => {
     monitor.stop()
     const never = () => new Promise<never>(() => {})
     monitor = new HealthMonitor({
@@ -254,7 +254,7 @@ describe('HealthMonitor', () => {
     }
     await nextTurn()
     collectGarbage()
-    // The last one that left may still have requests.
+    // The most recently removed address may still have open requests.
     expect(seen.map((memory) => memory.deref() !== undefined)).to.deep.equal([
       false,
       false,
@@ -264,7 +264,7 @@ describe('HealthMonitor', () => {
     ])
   })
 
-  /** Answers each probe with the status, and resolves when the monitor has read it. */
+  /** Responds to each probe with the status, and resolves when the monitor has read it. */
   async function startServer(statuses: readonly number[]) {
     const left = [...statuses]
     const server = net.createServer((socket) => {
@@ -284,7 +284,7 @@ describe('HealthMonitor', () => {
     [1, true],
     [0, false],
   ] as const)
-    it(`${isDown ? 'takes out' : 'keeps'} a server that answers probes alone if requests reset ${successes ? 'their' : 'no'} failures`, async () => {
+    it(`${isDown ? 'takes out' : 'keeps'} a server that responds to probes but fails all requests, if requests reset ${successes ? 'their' : 'no'} failures`, async () => {
       const { server, probe, address } = await startServer([200, 200])
       const active = {
         healthy: { interval: 1, successes: 1, http_statuses: [200] },
@@ -301,7 +301,7 @@ describe('HealthMonitor', () => {
       server.close()
     })
 
-  it('takes no server out whose probes fail now and then, without requests', async () => {
+  it('marks no server unhealthy whose probes fail now and then, without requests', async () => {
     const { server, probe, address } = await startServer([503, 200, 503, 200, 503, 503])
     const active = {
       healthy: { interval: 1, successes: 1, http_statuses: [200] },
@@ -316,7 +316,7 @@ describe('HealthMonitor', () => {
     server.close()
   })
 
-  it('logs a status of probes that is in neither list, once', async () => {
+  it('logs a probe status that is in neither the healthy nor the unhealthy list, once', async () => {
     const { server, probe, address } = await startServer([426, 426, 404])
     update(
       'a',
@@ -328,7 +328,7 @@ describe('HealthMonitor', () => {
     expect(lines.map(({ fields }) => fields.status)).to.deep.equal([426, 404])
   })
 
-  it('brings targets back when health checks are switched off, unless they were taken out by hand', async () => {
+  it('brings targets back when health checks are switched off, unless they were marked unhealthy by hand', async () => {
     const weights = { '10.0.0.1:80': 1, '10.0.0.2:80': 1 }
     update('a', weights, { healthchecks: { passive: passiveChecks(1) } })
     monitor.find('a')?.setHealth('10.0.0.2:80', undefined, false)
@@ -338,12 +338,12 @@ describe('HealthMonitor', () => {
     expect(healths()).to.deep.equal([false, false])
     update('a', weights)
     expect(healths()).to.deep.equal([true, false])
-    // This worker has not yet heard of the change.
+    // This worker has not yet been notified of the change.
     balancer.report(target, { report: 'tcp', reason: 'a test' })
     await until(() => Boolean(healths()?.[0]), { pause: nextTurn })
   })
 
-  it('waits a full interval with the next probe after requests have taken a target out', async () => {
+  it('waits a full interval before the next probe after passive checks have marked a target unhealthy', async () => {
     let probes = 0
     const server: Server = net.createServer((socket) => {
       probes++
@@ -356,7 +356,7 @@ describe('HealthMonitor', () => {
     const { balancer, target } = choose(connect(1), 'a')
     clock.advance(9000)
     balancer.report(target, { report: 'tcp', reason: 'a test' })
-    // The worker's message.
+    // Delivers the worker's message.
     await until(() => lines.length > 0, { pause: nextTurn })
     clock.advance(9000)
     for (let i = 0; i < 20; i++) await nextTurn()

@@ -35,7 +35,7 @@ describe('the health of an address', () => {
   const countAll = (word: number, given: readonly (readonly [Report, number])[]) =>
     given.reduce((word, [report, limit]) => applyReport(word, report, limit), word)
 
-  it('has the verdicts of the four states of Kong', () => {
+  it("is healthy or unhealthy exactly as in Kong's four-state model", () => {
     const limit = fc.integer({ min: 0, max: 4 })
     const limits = fc.record({ success: limit, http: limit, tcp: limit, timeout: limit })
     const given = fc.array(fc.tuple(fc.constantFrom(...reports), fc.boolean()), { maxLength: 60 })
@@ -79,7 +79,7 @@ describe('the health of an address', () => {
     expect(isDown(applyReport(word, 'http', 255))).to.equal(true)
   })
 
-  it('keeps verdict and presence apart', () => {
+  it('tracks independently whether an address is unhealthy and whether it was removed', () => {
     const gone = withPresence(withHealth(0, false), false)
     expect([isRemoved(gone), isDown(gone)]).to.deep.equal([true, true])
     const recovered = applyReport(gone, 'success', 1)

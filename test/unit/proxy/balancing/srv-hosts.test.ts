@@ -7,7 +7,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 describe('SrvHosts', () => {
   let clock: ManualClock
   let hosts: SrvHosts
-  /** The ports of the records of `web.test`, which all name `node.test`. */
+  /** The ports of the records of `web.test`, which all point to `node.test`. */
   let ports: readonly number[] | 'failure' | 'silence'
   /** True if `web.test` has an address of its own. */
   let hasAddress: boolean
@@ -56,7 +56,7 @@ describe('SrvHosts', () => {
     })
   }
 
-  it('asks nothing when the own port of a service refuses', () => {
+  it('sends no SRV query when the explicit port of a service refuses connections', () => {
     expect(hosts.lookUp(serviceAt(8080), true)).to.equal(undefined)
   })
 

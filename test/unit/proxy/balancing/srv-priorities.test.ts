@@ -54,7 +54,7 @@ for (const kind of ['target', 'service'])
       return seen.at(-1)
     }
 
-    it("follow the primary while the standby's name gets no answer", async () => {
+    it("follow the primary while the standby's name gets no DNS response", async () => {
       standby.delayMs = silentMs
       await follow()
       expect(await addressesAfter(400)).to.equal('10.1.0.1')

@@ -4,7 +4,7 @@ import type { ResolvedAddress } from '../../../../src/proxy/balancing/srv-record
 import { TargetResolver } from '../../../../src/proxy/balancing/target-resolver.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
-/** Answers of a name server; a text is the code of an error. */
+/** Answers of a name server; a string is the code of an error. */
 class ScriptedResolver {
   addresses: readonly string[] | string = []
   services: readonly { readonly name: string; readonly port: number }[] | string = []
@@ -48,7 +48,7 @@ describe('TargetResolver', () => {
   }
   const last = () => seen.at(-1)?.map(({ address, service }) => `${address} ${service?.port ?? ''}`.trim())
 
-  it('tells addresses once, and again after each change', async () => {
+  it('reports addresses once, and again after each change', async () => {
     answers.addresses = ['10.0.0.2', '10.0.0.1', '::2']
     const unfollow = await follow()
     answers.addresses = ['10.0.0.1', '10.0.0.2']
@@ -64,7 +64,7 @@ describe('TargetResolver', () => {
     expect(clock.pending).to.equal(0)
   })
 
-  it('keeps addresses while name servers fail, but not when the name is gone', async () => {
+  it('keeps addresses while name servers fail, but not when the name no longer exists', async () => {
     answers.addresses = ['10.0.0.1']
     await follow()
     answers.addresses = 'ETIMEOUT'
@@ -75,7 +75,7 @@ describe('TargetResolver', () => {
     expect(last()).to.deep.equal([])
   })
 
-  it('does not take the addresses of a name for its services while these are unknown', async () => {
+  it('does not fall back to the A records of a name while its SRV query fails', async () => {
     answers.addresses = ['10.0.0.1']
     answers.services = [{ name: 'b.test', port: 81 }]
     await follow()
@@ -84,7 +84,7 @@ describe('TargetResolver', () => {
     expect([seen.length, last()]).to.deep.equal([1, ['10.0.0.1 81']])
   })
 
-  it('asks again for a name that was removed and added before its answer came', async () => {
+  it('queries again a name that was removed and added before its response came', async () => {
     answers.addresses = ['10.0.0.1']
     const unfollow = resolver.follow('a.test', () => expect.fail('it was removed'))
     unfollow()
@@ -92,7 +92,7 @@ describe('TargetResolver', () => {
     expect([resolver.isPendingSince(0), last()]).to.deep.equal([false, ['10.0.0.1']])
   })
 
-  it('is pending until a new name has its first answer', async () => {
+  it('is pending until a new name has its first DNS response', async () => {
     answers.addresses = 'ETIMEOUT'
     const followed = follow()
     expect(resolver.isPendingSince(0)).to.equal(true)

@@ -3,7 +3,7 @@ import { upstreamSettings } from '../../../../src/proxy/balancing/upstream-setti
 import { upstreamRow } from '../../../support/proxy/balanced.ts'
 
 describe('the settings of an upstream', () => {
-  it('take a limit of health checks that SQL has written as text for its number', () => {
+  it('read a health check limit that SQL has written as a string as a number', () => {
     const settingsWith = (tcp_failures: string | number) => {
       const healthchecks = { passive: { unhealthy: { tcp_failures } } }
       return upstreamSettings(upstreamRow('pool', { healthchecks }), null)

@@ -4,7 +4,7 @@ import { WeightedRoundRobin } from '../../../../src/proxy/balancing/weighted-rou
 import { addTo } from '../../../support/proxy/balanced.ts'
 
 describe('Wheel', () => {
-  it('gives exact shares in a full turn, wherever it starts', () => {
+  it('gives exact shares in a full rotation, wherever it starts', () => {
     const weights = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 12 })
     fc.assert(
       fc.property(weights, fc.double({ min: 0, max: 0.999, noNaN: true }), (weights, fraction) => {
@@ -25,7 +25,7 @@ describe('Wheel', () => {
     expect(counts).to.deep.equal([65_535, 65_534, 1])
   })
 
-  it('spreads the turns of an entry', () => {
+  it('spreads the picks of an entry evenly over a rotation', () => {
     const wheel = new WeightedRoundRobin([5, 5], 0)
     const turns = Array.from({ length: 10 }, () => wheel.next())
     expect(turns.join('')).to.not.match(/000|111/)

@@ -1,4 +1,4 @@
-// Four near and four far servers without health checks, at 100 POSTs a second, on a manual clock.
+// Four local and four remote servers without health checks, at 100 POSTs a second, on a manual clock.
 import { expect } from 'chai'
 import { seededRandom } from '../../../simulation/chance.ts'
 import { type ChangingServer, type Server, TimedService } from '../../../support/proxy/timed-service.ts'
@@ -11,7 +11,7 @@ const unavailable = { ms: 1, status: 503 }
 const slow = { ms: 800 }
 
 class Pool {
-  /** The clients leave after this time. */
+  /** The clients disconnect after this time. */
   patienceMs = 120_000
   readonly #service: TimedService
 
@@ -21,8 +21,8 @@ class Pool {
   }
 
   /**
-   * Returns the share of requests that have crossed, and the errors and the mean time of those that have
-   * ended.
+   * Returns the share of requests that went to the other zone, and the errors and the mean time of those that
+   * have ended.
    */
   run(seconds: number, near: Side = quick, far: Side = distant, routes = ['a']) {
     const service = this.#service
@@ -56,11 +56,11 @@ const sometimes = (share: number, rare: Server, usual: Server, seed = 1): Changi
   return () => (random.fraction() < share ? rare : usual)
 }
 
-describe('a zone without health checks @slow', () => {
+describe('the local zone of an upstream without health checks @slow', () => {
   const faults = { fails: unavailable, hangs: 'hangs', 'is slow': slow } as const
   for (const algorithm of ['round-robin', 'least-connections', 'latency'])
     for (const [fault, server] of Object.entries(faults))
-      it(`loses its requests within 5 s if it ${fault}, and has all back within a minute, by ${algorithm}`, () => {
+      it(`loses its requests within 5 s if it ${fault}, and gets all of them back within a minute, by ${algorithm}`, () => {
         const [tagged, untagged] = [new Pool(algorithm), new Pool(algorithm, [])]
         const [preferred, even] = [tagged, untagged].map((pool) => {
           pool.run(10)
@@ -90,7 +90,7 @@ describe('a zone without health checks @slow', () => {
     expect(pool.run(10, 'hangs').crossed).above(0.98)
   })
 
-  it('loses its requests if half of them fail, also to servers that are far away', () => {
+  it('loses its requests if half of them fail, even to distant servers', () => {
     const pool = new Pool()
     const near = sometimes(0.5, unavailable, quick)
     pool.run(10)
@@ -121,14 +121,14 @@ describe('a zone without health checks @slow', () => {
     },
   }
   for (const [fault, make] of Object.entries(hidden))
-    it(`loses its requests for good if ${fault}`, () => {
+    it(`loses its requests permanently if ${fault}`, () => {
       const [pool, sides] = [new Pool('round-robin', undefined, 60_000), make()]
       pool.run(10)
       pool.run(5, ...sides)
       expect(pool.run(30, ...sides).crossed).above(0.95)
     })
 
-  it('gets its requests back while it is slow, if the far side begins to hang', () => {
+  it('gets its requests back while it is slow, if the remote zone begins to hang', () => {
     const pool = new Pool('round-robin', undefined, 60_000)
     pool.run(10)
     expect(pool.run(10, slow).crossed).above(0.8)
@@ -164,7 +164,7 @@ describe('a zone without health checks @slow', () => {
     ),
   }
   for (const [fault, make] of Object.entries(alike))
-    it(`keeps 95 % if all zones ${fault}`, () => {
+    it(`keeps 95% of its requests if all zones ${fault}`, () => {
       const [pool, side] = [new Pool(), make()]
       pool.run(10, quick, distant, ['a', 'b'])
       expect(pool.run(100, side, side, ['a', 'b']).crossed).within(0.001, 0.05)

@@ -86,7 +86,7 @@ describe('an upstream that prefers the same zone', () => {
       }
     })
 
-    it(`changes sides at each retry, and ends at the standby, by ${algorithm}`, () => {
+    it(`switches zones at each retry, and ends at the standby, by ${algorithm}`, () => {
       const standby = { target: '10.3.0.1:80', failover: true }
       const tried = nodeIn('ams', [standby, ...servers(1, 4), ...servers(2, 2)], { algorithm }).exhaust()
       expect(tried.map(({ zone }) => zone)).to.deep.equal([
@@ -102,7 +102,7 @@ describe('an upstream that prefers the same zone', () => {
   }
 
   // Envoy scales the shares in the same way ("normalized total health").
-  it('shares by health if both sides have lost most of their servers', () => {
+  it('shares by health if both zones have lost most of their servers', () => {
     for (const [nearDown, farDown, share] of [
       [7, 7, 0.5],
       [6, 7, 2 / 3],
@@ -113,7 +113,7 @@ describe('an upstream that prefers the same zone', () => {
     }
   })
 
-  it('lets retries bypass their budget only until the far zone fails too', () => {
+  it('lets retries bypass their budget only until the remote zone fails too', () => {
     const { balancer, exhaust } = nodeIn('ams', [...servers(1, 1), ...servers(2, 1)])
     const [near, far] = exhaust() as [TargetAddress, TargetAddress]
     expect([near, far].map((address) => balancer().hasRemoteFallbackFor(address))).to.deep.equal([
@@ -128,7 +128,7 @@ describe('an upstream that prefers the same zone', () => {
     expect(shareIn(1, nodeIn('ams', [...servers(1, 8, 7), ...servers(2, 2, 2)]).send(50))).to.equal(1)
   })
 
-  it('prefers a tag, in any letter case, to the ranges, and takes an address without a zone for far', () => {
+  it('prefers a zone tag, in any letter case, to the address ranges, and treats an address without a zone as remote', () => {
     const moved = [
       { target: '10.1.0.1:80', tags: ['zone:fra'] },
       { target: '10.2.0.1:80', tags: ['a', 'Zone: AMS'] },
@@ -136,7 +136,7 @@ describe('an upstream that prefers the same zone', () => {
     expect(shareIn(2, nodeIn('ams', [...moved, ...servers(3, 1)]).send(30))).to.equal(1)
   })
 
-  it('shares by weight without a near address, and once the tag is removed', () => {
+  it('shares by weight without a local address, and once the tag is removed', () => {
     const all = [...servers(1, 1), ...servers(2, 3)]
     expect(shareIn(1, nodeIn('par', all).send(40))).to.equal(0.25)
     const { update, send, upstream } = nodeIn('ams', all)
@@ -151,7 +151,7 @@ describe('an upstream that prefers the same zone', () => {
     expect(lines.map(({ fields }) => fields)).to.deep.equal([{ upstream: 'up', setting: 'zone' }])
   })
 
-  it('is a problem of its node without a near target, with a tiny near side, or with an unknown zone', () => {
+  it('is reported as a problem on a node with no local target, a tiny local share, or an unknown zone', () => {
     const reasonsOf = (own: string, given: Given[]) =>
       zoneProblems(nodeIn(own, given).upstream.state, { ranges: { ams: [], fra: [] }, ofNodes: [own] }).map(
         ({ reason }) => reason,

@@ -27,7 +27,7 @@ class Worker {
     return new BodyAccount(this.budget, route)
   }
 
-  /** Adds requests of 1 MiB until one finds no room, and returns the holds of the others. */
+  /** Adds requests of 1 MiB until one gets no memory, and returns the reservations of the others. */
   fill(route: string, how: 'keepSpare' | 'needNow' = 'needNow'): BodyHold[] {
     const holds: BodyHold[] = []
     for (let hold = this.account(route).hold(); hold[how](mb); hold = this.account(route).hold())
@@ -42,13 +42,13 @@ const outcomeOf = (room: Promise<void> | undefined) =>
     ({ code }) => code,
   ) ?? 'at once'
 
-describe('the budget for bodies', () => {
+describe('the memory budget for bodies', () => {
   let worker: Worker
   beforeEach(() => {
     worker = new Worker()
   })
 
-  it('lets a large body wait while traffic has made the node short of memory', async () => {
+  it('lets a large body wait while traffic has made the node low on memory', async () => {
     const { clock, counters } = worker
     const memory = new ScriptedMemory(clock)
     const budget = new BodyBudget({ bytesMax: 64 * mb, memory, clock, counters })
@@ -62,7 +62,7 @@ describe('the budget for bodies', () => {
     expect([await small, await large]).to.deep.equal(['at once', 'waited'])
   })
 
-  it('lets a body wait until the node has room for a plugin to process it', async () => {
+  it('lets a body wait until the node has enough memory for a plugin to process it', async () => {
     const { clock, counters } = worker
     const memory = new ScriptedMemory(clock)
     const budget = new BodyBudget({ bytesMax: 64 * mb, memory, clock, counters })
@@ -75,7 +75,7 @@ describe('the budget for bodies', () => {
     expect([await medium, await large]).to.deep.equal(['at once', 'waited'])
   })
 
-  it('needs no room to process a response that the gateway has already built', () => {
+  it('needs no extra memory to process a response that the gateway has already built', () => {
     const { clock, counters } = worker
     const memory = new ScriptedMemory(clock)
     const budget = new BodyBudget({ bytesMax: 64 * mb, memory, clock, counters })
@@ -83,7 +83,7 @@ describe('the budget for bodies', () => {
     expect(new BodyAccount(budget, 'a').hold().needNow(17 * mb)).to.equal(true)
   })
 
-  it('refuses a body in a moving queue after 5 s if traffic has filled the memory', async () => {
+  it('rejects a body in a moving queue after 5 s if traffic has filled the memory', async () => {
     const { clock, counters } = worker
     const memory = new ScriptedMemory(clock)
     const budget = new BodyBudget({ bytesMax: 64 * mb, memory, clock, counters })
@@ -117,27 +117,27 @@ describe('the budget for bodies', () => {
     expect(await second).to.equal('body-budget')
   })
 
-  it('gives one route all, further ones a part of the reserve, and one request an overdraft', () => {
+  it('gives the first route all of the budget, further routes a part of the reserve, and one request an overdraft', () => {
     expect(['a', 'b', 'c'].map((route) => worker.fill(route).length)).deep.equal([64 + 1, 8, 3])
   })
 
-  it('keeps room for needed bodies, however many uploads could go to disk', () => {
+  it('keeps memory for the bodies that plugins need, however many uploads could go to disk', () => {
     expect(worker.fill('a', 'keepSpare')).length(32)
     expect(worker.fill('a')).length(32 + 1)
   })
 
-  it('does not let the copies of one route take the room of the others', () => {
+  it('does not let the body copies of one route take the memory of other routes', () => {
     for (const hold of worker.fill('a')) hold.count(3 * mb)
     expect(worker.fill('b')).length(8)
   })
 
-  it('has room for a small body when all is spent', () => {
+  it('still admits a small body when it is exhausted', () => {
     for (const route of 'abcdefgh') worker.fill(route)
     const hold = worker.account().hold()
     expect([hold.keep(smallBodyBytes), hold.keep(mb)]).deep.equal([true, false])
   })
 
-  it('lets a single body exceed it, needed or not', () => {
+  it('lets a single body exceed it, whether or not a plugin needs that body', () => {
     for (const how of ['keep', 'needNow'] as const) {
       const account = worker.account()
       const hold = account.hold()
@@ -164,7 +164,7 @@ describe('the budget for bodies', () => {
     ).equal(true)
   })
 
-  it('gives returned room to the oldest waiter, and refuses the next when its time is over', async () => {
+  it('gives freed memory to the oldest waiter, and rejects the next when its time is over', async () => {
     const [first] = worker.fill('a')
     const outcomes = [1, 2].map(() => outcomeOf(worker.account().hold().need(mb)))
     first?.release()
@@ -188,7 +188,7 @@ describe('the budget for bodies', () => {
     ])
   })
 
-  it('refuses the bodies of a stalled route while the queue of another route moves', async () => {
+  it('rejects the bodies of a stalled route while the queue of another route moves', async () => {
     worker.fill('a')
     const [first] = worker.fill('b')
     const outcomes = [...'ab'].map((route) => outcomeOf(worker.account(route).hold().need(mb)))
@@ -211,7 +211,7 @@ describe('the budget for bodies', () => {
     expect(outcomes.slice(-2)).deep.equal(['waited', 'body-budget'])
   })
 
-  it('refuses a body at once if too many of its route wait', () => {
+  it('rejects a body at once if too many of its route wait', () => {
     for (const route of 'ab') worker.fill(route)
     for (const route of `${'a'.repeat(513)}b`) outcomeOf(worker.account(route).hold().need(mb))
     expect([worker.counters.get('bodiesWaiting'), worker.counters.get('bodiesRefused')]).deep.equal([
@@ -220,7 +220,7 @@ describe('the budget for bodies', () => {
     ])
   })
 
-  it('ends half-read bodies that together exceed it, without a time-out', async () => {
+  it('aborts half-read bodies that together exceed it, without a time-out', async () => {
     const read = async (account: BodyAccount) => {
       const hold = account.hold()
       for (let bytes = mb; bytes <= 8 * mb; bytes += mb) await hold.need(bytes)
@@ -277,7 +277,7 @@ describe('the budget for bodies', () => {
     expect(worker.bursts).equal(1)
   })
 
-  it('follows the memory and the number of workers by default', () => {
+  it('is derived by default from the memory limit and the number of workers', () => {
     const budgets = [
       [1, 512],
       [2, 512],

@@ -1,4 +1,4 @@
-// The room of bodies that can stream, and of bodies that cannot.
+// The memory and disk space for bodies that can stream, and for bodies that cannot.
 import { expect } from 'chai'
 import { yieldToEventLoop } from '../../../../src/base/event-loop.ts'
 import { blockBytes } from '../../../../src/base/os/block-file.ts'
@@ -29,7 +29,7 @@ function workerWith(memory: number, disk: number, space?: Partial<DiskSpace>) {
   const budget = new BodyBudget({ ...room, file, clock, counters })
   clock.advance(1)
 
-  /** Adds blocks to a new body until one finds no room. */
+  /** Adds blocks to a new body until one does not fit. */
   async function fill(canStream: boolean, route = 'a', memoryMax = 0) {
     const store = new BodyStore({ holdBody: () => new BodyAccount(budget, route).hold() })
     const errors: BodyBudgetSpent[] = []
@@ -52,8 +52,8 @@ function workerWith(memory: number, disk: number, space?: Partial<DiskSpace>) {
   return { clock, counters, file, budget, fill, problems }
 }
 
-describe('the room for bodies', () => {
-  it('gives bodies that can stream spare memory, and the other bodies the whole budget', async () => {
+describe('the memory and disk space for bodies', () => {
+  it('gives only spare memory to bodies that can stream, and the entire budget to the other bodies', async () => {
     const { fill, counters, budget } = workerWith(16, 0)
     expect(await fill(true, 'a', 100)).include({ held: 4 })
     expect([counters.get('bodiesWaiting'), counters.get('bodiesRefused')]).deep.equal([0, 0])
@@ -71,7 +71,7 @@ describe('the room for bodies', () => {
     expect(problems()).deep.equal(['proxy.body_disk_budget'])
   })
 
-  it("lets only a body that cannot stream exceed the worker's share, and does not refuse it there", async () => {
+  it("lets only a body that cannot stream exceed the worker's share, and does not reject it for that", async () => {
     const admits = async (_canStream: boolean, heldBytes: number) => heldBytes <= 20 * blockBytes
     const { fill, problems } = workerWith(0, Number.POSITIVE_INFINITY, { shareBytes: 8 * blockBytes, admits })
     expect(await fill(true)).include({ held: 8 })
@@ -79,7 +79,7 @@ describe('the room for bodies', () => {
     expect(problems()).deep.equal(['working_dir'])
   })
 
-  it('holds a body in memory that a full tmpfs does not take', async () => {
+  it('holds a body in memory if it does not fit on a full tmpfs', async () => {
     const { fill } = workerWith(16, 16, { isMemory: true, admits: async () => false })
     expect(await fill(false, 'a', 2)).deep.equal({ held: 16, isCrowded: false })
   })
@@ -95,7 +95,7 @@ describe('the room for bodies', () => {
   })
 })
 
-describe('the free space for bodies', () => {
+describe('the free disk space for bodies', () => {
   const step = 16 * 2 ** 20
 
   /** Two workers have shares of 1 GiB. All amounts are MiB. */
@@ -110,7 +110,7 @@ describe('the free space for bodies', () => {
     return disk
   }
 
-  it('goes to one route but for two reserves: for other routes, and for the local copy', async () => {
+  it('can all go to one route, except for a reserve for other routes and one for the local copy', async () => {
     const disk = diskOf(10_240)
     expect(await disk.fill(false)).equal(8192)
     expect(await disk.fill(false)).above(256)
@@ -123,7 +123,7 @@ describe('the free space for bodies', () => {
     expect([await disk.fill(true), await disk.fill(false)]).deep.equal([160, 800])
   })
 
-  it('follows a disk that was full at the start', async () => {
+  it('grows again on a disk that was full at the start', async () => {
     const disk = diskOf(0)
     expect(await disk.fill(false)).equal(0)
     disk.free = 1600

@@ -29,7 +29,7 @@ describe('client address', () => {
     expect(rule(peer('10.1.2.3'), claims)).equal('5.5.5.5')
   })
 
-  it('reads the header that real_ip_header names, and no header for proxy_protocol', () => {
+  it('reads the header that real_ip_header specifies, and no header for proxy_protocol', () => {
     const headers = { all: (name: string) => (name === 'x-real-ip' ? ['7.7.7.7'] : ['6.6.6.6']) }
     const clientBy = (header: string, from: string) =>
       clientAddressRule(['10.0.0.0/8'], { header, isRecursive: true })(peer(from), headers)
@@ -38,7 +38,7 @@ describe('client address', () => {
     expect(clientBy('proxy_protocol', '10.1.2.3')).equal('10.1.2.3')
   })
 
-  it('writes an IPv6 address in the one form of RFC 5952', () => {
+  it('writes an IPv6 address in the canonical form of RFC 5952', () => {
     for (const claim of ['2001:db8:0:0:0:0:0:1', '2001:0DB8::1', '[2001:db8::0:1]:443'])
       expect(clientAddressRule(['10.0.0.1'])(peer('10.0.0.1'), saying(claim))).equal('2001:db8::1')
   })
@@ -57,7 +57,7 @@ describe('client address', () => {
     expect(clientAddressRule([])(peer('::ffff:8.8.8.8'), claims)).equal('8.8.8.8')
   })
 
-  it('rejects a value that is neither an address nor a range, and names it', () => {
+  it('rejects a value that is neither an address nor a range, and reports it', () => {
     for (const bad of ['example.com', '10.0.0.0/33', '10.0.0.0/', '1.2.3.4/8/9', '']) {
       expect(() => clientAddressRule([bad]), bad).throw(`got "${bad}"`)
     }

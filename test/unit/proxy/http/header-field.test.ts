@@ -1,4 +1,4 @@
-// Lines of heads: what can be one, and that one is what its parser has read, however it is spelled.
+// Header lines: which are valid, and that a created field equals the parsed one, however it is spelled.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { hashByte, headerNameOf, internHeaderName } from '../../../../src/proxy/http/field-names.ts'

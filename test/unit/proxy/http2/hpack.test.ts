@@ -84,7 +84,7 @@ describe('HpackDecoder', () => {
       expect(() => decode('c1', decoder)).throw(ConnectionError)
     })
 
-  it('keeps an entry that fills the table, and lets its successor take its name', () => {
+  it('keeps an entry that fills the table, and lets the entry that evicts it reuse its name', () => {
     const { fields } = decode(`3f03${addEntry}7e0163${newestEntry}`)
     expect(fields.map(({ line }) => line)).deep.equal(['a: b\r\n', 'a: c\r\n', 'a: c\r\n'])
   })
@@ -113,7 +113,7 @@ describe('HpackDecoder', () => {
     'a name without a value': '000161',
   }
   for (const [name, hex] of Object.entries(invalid))
-    it(`refuses ${name}`, () => {
+    it(`rejects ${name}`, () => {
       expect(() => decode(hex))
         .throw(ConnectionError)
         .property('errorCode', errorCodes.compression)
@@ -126,7 +126,7 @@ describe('HpackEncoder', () => {
     expect(requests.map((head) => encode(head, encoder))).deep.equal(blocks['C.4'])
   })
 
-  it('writes names in lower case, and values without blanks around them', () => {
+  it('writes names in lower case, and values without spaces around them', () => {
     expect(encode({ A: ' \tb ' })).equal(addEntry)
   })
 
@@ -143,7 +143,7 @@ describe('HpackEncoder', () => {
       for (let i = 0; i < 2; i++) expect(encode({ [name]: 'a=b' }, encoder), name).match(/^1f/)
   })
 
-  it('passes that mark on, even if its table has the field', () => {
+  it('preserves the never-indexed flag, even if its table has the field', () => {
     const encoder = new HpackEncoder()
     encode({ a: 'b' }, encoder)
     expect(encoder.encode(decode('1001610162').fields).toString('hex')).equal('1f2f0162')

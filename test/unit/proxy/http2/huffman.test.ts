@@ -22,7 +22,7 @@ describe("HPACK's Huffman code", () => {
   })
 
   it('gives each byte its code of appendix B', () => {
-    // Of the appendix's first 256 codes in a row, padded with ones.
+    // The digest of the appendix's first 256 codes in a row, padded with ones.
     const digest = '612dcf67552ffb6affc04a2ab910a4d347e4ad06e4a43544871071d831a2c076'
     expect(createHash('sha256').update(encode(allBytes)).digest('hex')).equal(digest)
   })
@@ -60,7 +60,7 @@ describe("HPACK's Huffman code", () => {
     'the symbol that ends a string': 'fffffffc7f',
   }
   for (const [name, hex] of Object.entries(invalid))
-    it(`refuses ${name}`, () => {
+    it(`rejects ${name}`, () => {
       expect(() => decode(Buffer.from(hex, 'hex')))
         .throw(ConnectionError)
         .property('errorCode', errorCodes.compression)

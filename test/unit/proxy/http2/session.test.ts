@@ -1,5 +1,5 @@
-// The rules of RFC 9113 that h2spec cannot see, above all those for clients, and the budget. Numbers in names
-// are its sections.
+// The rules of RFC 9113 that h2spec cannot see, above all those for clients, and the budget against abusive
+// frames. Numbers in titles are sections of the RFC.
 import { expect } from 'chai'
 import { createHeaderField, rawOf } from '../../../../src/proxy/http/header-field.ts'
 import { StreamError } from '../../../../src/proxy/http2/errors.ts'
@@ -105,7 +105,7 @@ describe('Session as a client', () => {
     'an unknown index': [frame('headers', endHeaders, 1, Buffer.of(0xbe)), errorCodes.compression],
   }
   for (const [what, [bytes, code]] of Object.entries(broken)) {
-    it(`ends the connection after ${what} (5.4.1)`, () => {
+    it(`closes the connection after ${what} (5.4.1)`, () => {
       const stream = peer.call()
       peer.send(bytes)
       peer.send(ping)
@@ -126,7 +126,7 @@ describe('Session as a client', () => {
     })
   }
 
-  it('keeps a whole response for a paused reader when the server stops the upload (8.1)', () => {
+  it('keeps a complete response for a paused reader when the server stops the upload (8.1)', () => {
     const stream = peer.call('POST')
     stream.pause()
     peer.send(ok(1), data(1, 'all', endStream), reset(1, errorCodes.noError))
@@ -134,7 +134,7 @@ describe('Session as a client', () => {
     expect(peer.events).deep.equal([200, 'close', 'all', 'end'])
   })
 
-  it('does not take a reset without an error for the end of a response, nor answer it (5.4.2)', () => {
+  it('does not mistake a reset without an error for the end of a response, nor reply to it (5.4.2)', () => {
     const stream = peer.call()
     peer.send(ok(1), data(1, 'part'), reset(1, errorCodes.noError))
     stream.resume()
@@ -183,14 +183,14 @@ describe('Session as a client', () => {
     expect(peer.events).deep.equal(['close'])
   })
 
-  it('tells an observer of a close only after the call that caused it', () => {
+  it('notifies an observer of a close only after the call that caused it', () => {
     peer.call().reset(cancelled)
     expect(peer.events).deep.equal([])
     peer.session.reportClosedStreams()
     expect(peer.events).deep.equal(['close'])
   })
 
-  it('keeps none of its input, wherever that is cut', () => {
+  it('keeps no reference to its input buffer, wherever the input is split', () => {
     const block = fields([':status', '200'])
     const bytes = Buffer.concat([
       frame('headers', 0, 1, block.subarray(0, 5)),
@@ -245,7 +245,7 @@ describe('Session sending data', () => {
     expect(peer.exchange(windowUpdate(1, 5))).deep.equal(['data 1: 5', 'headers 1'])
   })
 
-  it("shares the connection's window in turns, without the streams that were reset", () => {
+  it("shares the connection's window in round-robin order, without the streams that were reset", () => {
     const others = [peer.call('POST'), peer.call('POST'), peer.call('POST')]
     stream.write(Buffer.alloc(65_535))
     for (const other of others) other.write(Buffer.alloc(60_000))
@@ -257,7 +257,7 @@ describe('Session sending data', () => {
     ])
   })
 
-  it('bounds its output whatever the windows allow, and goes on when that has left', () => {
+  it('bounds its output whatever the windows allow, and continues when the output has been sent', () => {
     openWindows()
     stream.write(Buffer.alloc(1_000_000))
     expect(peer.session.unsentBytes).below(300_000)
@@ -312,7 +312,7 @@ describe('Session receiving data', () => {
     expect(peer.read()).deep.equal(['settings 0', `windowUpdate 1: ${5 * fullFrame}`])
   })
 
-  it('allows the former window until the peer has acknowledged a smaller one (6.9.3)', () => {
+  it('allows the previous window until the peer has acknowledged a smaller one (6.9.3)', () => {
     stream.pause()
     peer.session.announceWindow(65_535)
     peer.send(fullFrames(1, windowFrames), ack, data(1, '', endStream))
@@ -350,7 +350,7 @@ describe('Session as a server', () => {
     return stream
   }
 
-  it('takes requests until its announcement was read, and never raises the id of GOAWAY (6.8)', () => {
+  it('accepts requests until the client has read its first GOAWAY, and never raises the id of GOAWAY (6.8)', () => {
     peer.session.announceClose()
     const [announcement, probe] = peer.frames()
     expect(announcement?.payload.readUInt32BE()).equal(streamIdMax)
@@ -371,7 +371,7 @@ describe('Session as a server', () => {
     expect(peer.events).deep.equal(['close'])
   })
 
-  it('ends the connection when too many acknowledgements wait, however slowly they came @slow', () => {
+  it('closes the connection when too many acknowledgements wait, however slowly they came @slow', () => {
     for (; peer.now < 1_001_000; peer.now += 1000) peer.send(ping)
     expect(peer.errorCode).equal(errorCodes.enhanceYourCalm)
   })
@@ -381,7 +381,7 @@ describe('Session as a server', () => {
     expect(peer.errorCode).equal(errorCodes.enhanceYourCalm)
   })
 
-  describe('budget', () => {
+  describe('the budget of a Session against abusive frames', () => {
     const priority = frame('priority', 0, 1, Buffer.alloc(5))
     const cancellations = (count: number, first = 1) =>
       forStreams(count, (id) => [request(id), windowUpdate(id, 1), reset(id)], first)
@@ -401,7 +401,7 @@ describe('Session as a server', () => {
       expect(peer.errorCode).equal(errorCodes.enhanceYourCalm)
     })
 
-    it('lasts while 90 calls at a time meet a deadline of 15 ms @slow', () => {
+    it('lasts while 90 calls at a time hit a deadline of 15 ms @slow', () => {
       for (let first = 1; first < 10_000; first += 180) {
         peer.send(forStreams(90, upload, first))
         peer.now += 15
@@ -434,7 +434,7 @@ describe('Session as a server', () => {
       expect(pointsLeft()).equal(8)
     })
 
-    it('is not refilled by cancelled streams, which would pay for a flood beside them', () => {
+    it('is not refilled by cancelled streams, which would pay for a flood alongside them', () => {
       peer.open(request(1))
       peer.now = 100
       peer.send(times(3999, priority))
@@ -443,19 +443,19 @@ describe('Session as a server', () => {
       expect(pointsLeft()).equal(1)
     })
 
-    it('is spent by a hundred provoked resets', () => {
+    it('is exhausted by a hundred provoked resets', () => {
       peer.send(forStreams(101, (id) => [request(id), windowUpdate(id, 0)]))
       expect(peer.errorCode).equal(errorCodes.enhanceYourCalm)
     })
 
-    it('is spent by empty last frames on a stream that was reset', () => {
+    it('is exhausted by empty last frames on a stream that was reset', () => {
       peer = new Peer('server', 2 ** 21)
       respond(peer.open(upload(1)))
       peer.send(times(5000, data(1, '', endStream)))
       expect(peer.errorCode).equal(errorCodes.enhanceYourCalm)
     })
 
-    it('is spent by a window that opens byte by byte', () => {
+    it('is exhausted by a window that opens byte by byte', () => {
       peer.send(streamWindow(0))
       respond(peer.open(request(1)), false).write(Buffer.alloc(10_000))
       for (let i = 0; i < 5000; i++) peer.send(windowUpdate(1, 1))
@@ -491,7 +491,7 @@ class Peer {
   errorCode: number | undefined
   now = 0
 
-  /** @param role  of the session */
+  /** @param role  the role of the session */
   constructor(role: 'client' | 'server', windowBytes = 65_535) {
     const isServer = role === 'server'
     this.session = new Session(

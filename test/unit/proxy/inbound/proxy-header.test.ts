@@ -25,7 +25,7 @@ describe('a PROXY header', () => {
     ['a Unix socket', binaryHeader('2131', '00'.repeat(216)), undefined],
   ]
   for (const [name, header, host] of valid) {
-    it(`with ${name} names ${host ?? 'no client'}, and is incomplete before its last byte`, () => {
+    it(`with ${name} yields ${host ?? 'no client'}, and is incomplete before its last byte`, () => {
       const expected = { bytes: header.length, client: host && { host, port: 4711 } }
       expect(parseProxyHeader(Buffer.concat([header, Buffer.from('GET /\r\n')]))).to.deep.equal(expected)
       for (let length = 0; length < header.length; length++) {

@@ -13,7 +13,7 @@ const minuteMs = 60_000
 const running = { id: 'resp_1', status: 'in_progress', usage: null }
 const finished = { ...running, status: 'completed', usage: { input_tokens: 50, output_tokens: 199_950 } }
 
-describe('a late response', () => {
+describe('an AI response that the gateway still reads after the client has disconnected', () => {
   let clock: ManualClock
   let events: string[]
   let polls: number
@@ -58,7 +58,7 @@ describe('a late response', () => {
     return events.splice(0)
   }
 
-  it('times out when it would have with a client, and is still read', async () => {
+  it('times out at the same time as with a client, and is still read', async () => {
     const users: ConnectionUser[] = []
     const connection = { handOver: (user: ConnectionUser) => users.push(user), destroy() {} } as never
     adopt(new CompletionMeter({ promptTokens: 20 }), { connection, readMs: 1000, waitedMs: 600 })
@@ -95,18 +95,18 @@ describe('a late response', () => {
     expect(await eventsWithin(30_000)).deep.equal(['200000 tokens'])
   })
 
-  it('costs its limit after a day', async () => {
+  it('is charged its token limit after a day', async () => {
     startInBackground()
     expect([await eventsWithin(24 * 60 * minuteMs), clock.pending]).deep.equal([['1044 tokens'], 0])
   })
 
-  it('costs its limit if a poll returns no status', async () => {
+  it('is charged its token limit if a poll returns no status', async () => {
     startInBackground()
     reply = {}
     expect(await eventsWithin(500)).deep.equal(['1044 tokens'])
   })
 
-  it('is followed to its end even if it is too long to hold', async () => {
+  it('is followed to its end even if it is too long to buffer', async () => {
     const long = 'say "}" \\'.repeat(30_000)
     const output = [{ id: 'msg_1', status: 'in_progress', content: [{ text: long }] }]
     startInBackground({ instructions: long, ...running })

@@ -34,7 +34,7 @@ describe('RetryBudget', () => {
     expect(takeAll(1)).to.equal(10)
   })
 
-  it('keeps services apart whose keys have the same place, and reuses the entries of idle ones', () => {
+  it('keeps services apart whose keys hash to the same slot, and reuses the entries of idle ones', () => {
     const keys = Array.from({ length: 32 }, (_, i) => (i - 20) << 20 || 1 << 30)
     expect(keys.slice(0, 16).map(takeAll)).to.deep.equal(Array(16).fill(10))
     expect(takeAll(keys[16] as number)).to.equal(1000)
@@ -42,7 +42,7 @@ describe('RetryBudget', () => {
     expect(keys.slice(16).map(takeAll)).to.deep.equal(Array(16).fill(10))
   })
 
-  it('takes a retry back in a later period', () => {
+  it('can refund a retry in a later period', () => {
     takeAll(1)
     clock.advance(4000)
     budget.refund(1)
@@ -86,7 +86,7 @@ describe('retries of a service', () => {
     expect(await burst(50, ['vanished', 'vanished'], { upstream: {} })).to.include({ total: 110 })
   })
 
-  it('are free after refused connections', async () => {
+  it('do not use the budget after refused connections', async () => {
     expect(await burst(50, ['refuses'])).to.include({ total: 300, denied: 0 })
   })
 

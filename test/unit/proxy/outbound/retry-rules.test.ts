@@ -1,4 +1,4 @@
-// The expected attempts are those of nginx's `proxy_next_upstream`, within the budget for retries.
+// The expected attempts are those of nginx's `proxy_next_upstream`, within the retry budget.
 import { expect } from 'chai'
 import { defaultRetryRules, retryRules } from '../../../../src/proxy/outbound/retry-rules.ts'
 import { seededRandom } from '../../../simulation/chance.ts'
@@ -37,7 +37,7 @@ describe('the rules for retries', () => {
     ['target', true],
     ['address of a name', false],
   ] as const)
-    it(`avoid one failing ${kind} among healthy ones, beyond the budget`, () => {
+    it(`avoid one failing ${kind} among healthy ones, without being limited by the budget`, () => {
       expect(run([unavailable, healthy], {}, { ...many, hasTargets }).results).deep.equal({ 200: 900 })
     })
 
@@ -94,7 +94,7 @@ describe('the rules for retries', () => {
       })
     })
 
-  it('leave a near zone whose targets all fail', () => {
+  it('leave the local zone whose targets all fail', () => {
     const options = { upstream: { tags: ['prefer-same-zone'] }, near: 2 }
     const servers = [unavailable, unavailable, healthy, healthy]
     expect(run(servers, options, { requests: 900, clients: 50 }).results).deep.equal({ 200: 900 })
@@ -163,7 +163,7 @@ describe('the rules for retries', () => {
     })
   })
 
-  describe('with eight targets, and an endpoint that fails at all of them', () => {
+  describe('with eight targets, and an endpoint that fails on all of them', () => {
     let service: TimedService
     const attempts = () => service.attempts.reduce((sum, count) => sum + count)
 
@@ -197,7 +197,7 @@ describe('the rules for retries', () => {
         expect(attempts() - before).most(1000 * (1.3 + count / 6))
       })
 
-    it('return to the budget if the other targets follow a failing one', () => {
+    it('return to the budget if the other targets start failing too', () => {
       service.servers[0] = unavailable
       service.run(10, 500)
       service.servers.fill(unavailable)
@@ -242,7 +242,7 @@ describe('the rules for retries', () => {
     })
   })
 
-  it('send no request again after a failure that they leave out', () => {
+  it('send no request again after a failure that they do not list', () => {
     expect(run(['hangs'], { retryRules: retryRules(['error']) }).total).equal(1)
     expect(run(['refuses'], { retryRules: retryRules(['timeout']) }).total).equal(1)
     expect(run(['refuses'], { retryRules: retryRules(['error', 'off']) }).total).equal(1)

@@ -4,7 +4,7 @@ import { FairShare, SlotReservation } from '../../../../src/proxy/pipeline/fair-
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { forEachKind, SubjectCounters } from '../../../../src/proxy/stats/subject-counters.ts'
 
-describe('the fair share of 1,000 places', () => {
+describe('the fair share of 1,000 request slots', () => {
   let fairShare: FairShare
 
   beforeEach(() => {
@@ -18,7 +18,7 @@ describe('the fair share of 1,000 places', () => {
     return made
   }
 
-  /** Sends requests to the services in turn, and returns the claims that got a place. */
+  /** Sends requests to the services in rotation, and returns the requests that got a slot. */
   function send(rounds: number, ...names: string[]): SlotReservation[] {
     const claims = Array.from({ length: rounds }, () => names.map((name) => claim(name))).flat()
     return claims.filter(({ crowdedBy }) => !crowdedBy)
@@ -28,28 +28,28 @@ describe('the fair share of 1,000 places', () => {
     expect(send(2000, 'a')).to.have.length(1000)
   })
 
-  it('leaves room for a healthy service while ten services hang', () => {
+  it('leaves slots for a healthy service while ten services hang', () => {
     send(1000, ...'abcdefghij')
     expect(send(20, 'healthy')).to.have.length(20)
   })
 
-  it('leaves room for a healthy service while ten services begin to hang one after the other', () => {
+  it('leaves slots for a healthy service while ten services begin to hang one after the other', () => {
     for (const name of 'abcdefghij') send(1000, name)
     expect(send(10, 'healthy')).to.have.length(2)
   })
 
-  it('keeps the reserve from a service whose streams fill the worker', () => {
+  it('denies the reserve to a service whose streams fill the worker', () => {
     for (let i = 0; i < 2000; i++) claim('streams').endWait()
     expect(send(1, 'streams')).to.have.length(0)
     expect(send(1000, 'healthy')).to.have.length(125)
   })
 
-  it('has a quarter more places at most, however many services hang', () => {
+  it('admits at most 125% of the limit, however many services hang', () => {
     const names = Array.from({ length: 2000 }, (_, i) => `service-${i}`)
     expect(send(1, ...names)).to.have.length(1250)
   })
 
-  it('counts an HTTP/2 connection as one place until its last request ends', () => {
+  it('counts an HTTP/2 connection as one slot until its last request ends', () => {
     const connections = Array.from({ length: 200 }, () => ({}))
     const [first, second] = [1, 2].map(() => connections.map((connection) => claim('calls', connection)))
     for (const call of first ?? []) call.release()
@@ -59,7 +59,7 @@ describe('the fair share of 1,000 places', () => {
     expect(send(2000, 'a')).to.have.length(1000)
   })
 
-  it('keeps the load of a busy service while another one takes each place that becomes free', () => {
+  it('keeps admitting the normal load of a busy service while another one takes each slot that becomes free', () => {
     let open = send(300, 'busy')
     for (let round = 0; round < 20; round++) {
       for (const ended of open.splice(0, 30)) ended.release()

@@ -3,7 +3,7 @@ import { type OpenRequest, OpenRequests } from '../../../../src/proxy/pipeline/o
 
 describe('OpenRequests', () => {
   for (const order of ['012', '021', '102', '120', '201', '210'])
-    it(`lists the rest, and unlinks requests that finish in the order ${order}`, async () => {
+    it(`unlinks requests that finish in the order ${order}, and lists the remaining ones`, async () => {
       const open = new OpenRequests()
       const requests = [0, 1, 2].map(
         (): OpenRequest => ({

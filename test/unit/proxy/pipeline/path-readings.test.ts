@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { isReadAs } from '../../../../src/proxy/pipeline/path-readings.ts'
 
-/** Upstreams as they are written, each with its own idea of a path. */
+/** Simulates real upstream servers, each of which interprets a path in its own way. */
 const upstreams: Readonly<Record<string, (path: string) => string>> = {
   'decodes, then resolves': (path) => posix.normalize(unescape(path)),
   'resolves, then decodes': (path) => unescape(posix.normalize(path)),
@@ -46,7 +46,7 @@ const pieces = [
 const anyPath = fc.array(fc.constantFrom(...pieces), { maxLength: 12 }).map((parts) => `/${parts.join('')}`)
 
 describe('isReadAs', () => {
-  it('checks all readings of common servers', () => {
+  it('checks every way in which common servers interpret a path', () => {
     const isOpen = (path: string) => !isSecret(path) && isReadAs(path, (reading) => !isSecret(reading))
     fc.assert(
       fc.property(anyPath, (path) => {
@@ -65,7 +65,7 @@ describe('isReadAs', () => {
     }
   })
 
-  it('checks one decoded reading of a path without .., whatever its bytes', () => {
+  it('checks one decoded interpretation of a path without .., whatever its bytes', () => {
     const one = (path: string) => {
       const readings: string[] = []
       isReadAs(path, (reading) => readings.push(reading) > 0)
@@ -77,7 +77,7 @@ describe('isReadAs', () => {
     expect(one('/.well-known/a')).deep.equal(['/.well-known/a'])
   })
 
-  it('returns false if a path has too many readings', () => {
+  it('returns false if a path has too many interpretations', () => {
     const path = '/a%2f..%5c..//\\..'.repeat(400)
     expect(isReadAs(path, () => true)).equal(false)
     expect(isReadAs('/a%2f..%5c..//\\..', () => true)).equal(true)

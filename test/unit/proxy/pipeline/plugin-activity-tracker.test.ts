@@ -15,9 +15,9 @@ const tools = {} as AccessTools
 
 describe('PluginActivityTracker', () => {
   let writer: PluginActivityTracker
-  /** On the same memory, as another thread has it. */
+  /** A second tracker on the same memory, as another thread has it. */
   let reader: PluginActivityTracker
-  /** What the reader saw while a phase had the thread. */
+  /** What the reader saw while a phase was running. */
   let seen: (PluginActivity | undefined)[]
 
   beforeEach(() => {
@@ -70,7 +70,7 @@ describe('PluginActivityTracker', () => {
     expect(reader.read()).to.deep.equal(left)
   })
 
-  it('records the opening of a plugin, and cuts long texts', () => {
+  it('records the opening of a plugin, and truncates long strings', () => {
     writer.track('opening', () => {
       look()
       return {}

@@ -44,20 +44,20 @@ describe('PluginChains', () => {
     const guard = (name: string, priority: number) =>
       shipped(name, priority, { precedesModel: (_, followsCustom) => !followsCustom })
 
-    it('moves a plugin that needs the final variant right behind the canary, if there is one', () => {
+    it('moves a plugin that needs the final variant directly after the canary, if there is one', () => {
       const others = [limit('moves', true), limit('stays', false), shipped('before', 6), shipped('after', 4)]
       const canary = shipped('canary', 5, {}, { noteVariant: nothing })
       expect(orderOf(...others, canary)).equal('stays before canary moves after')
       expect(orderOf(...others)).equal('moves stays before after')
     })
 
-    it('moves guards right before the call of a model, in their own order', () => {
+    it('moves security plugins directly before the call of a model, in their own order', () => {
       const others = [shipped('auth', 8), shipped('other', 6), guard('first', 5), guard('second', 4)]
       expect(orderOf(...others, model)).equal('auth first second model other')
       expect(orderOf(...others)).equal('auth other first second')
     })
 
-    it('tells a guard whether it would overtake a custom plugin', () => {
+    it('does not move a security plugin if it would overtake a custom plugin', () => {
       const plugins = [custom('early', 8), model, guard('moves', 6), custom('edits', 5), guard('stays', 4)]
       expect(orderOf(...plugins)).equal('early moves model edits stays')
     })
@@ -71,7 +71,7 @@ describe('PluginChains', () => {
     expect(marked(custom('code', 6), shipped('late', 4))).deep.equal([])
   })
 
-  it('records the turns of plugins only if custom code runs beside an AI provider', () => {
+  it('snapshots the request before each plugin only if custom code runs together with an AI provider', () => {
     const ai = shipped('ai', 5, { [traitsKey]: { standIn: 'providers' } })
     const records = (...plugins: ShippedPlugin[]) =>
       stepsOf(...plugins).map(({ recordsSnapshot = false }) => recordsSnapshot)
@@ -80,7 +80,7 @@ describe('PluginChains', () => {
     expect(records(shipped('other'), custom('code'))).deep.equal([false, false])
   })
 
-  it('keeps the chain of a list, and the completed configuration of a row', () => {
+  it('caches the chain of a plugin list, and the completed configuration of a row', () => {
     const chains = open([
       shipped('a', 0, {
         schema: { fields: { config: { type: 'record', fields: { n: { type: 'integer', default: 1 } } } } },
@@ -98,7 +98,7 @@ describe('PluginChains', () => {
     const sealed = { [sealedMember]: 'damaged' }
     const broken = { checkStored: () => 'it is broken' }
 
-    it('reports the first one, and the first one that would rewrite requests', () => {
+    it('reports the first such row, and the first that would rewrite requests', () => {
       const rewrites = { rewrite: nothing }
       const chains = open([
         shipped('guard', 0, broken),
@@ -118,7 +118,7 @@ describe('PluginChains', () => {
         expect(faultsOf(rowOf('lua', config))).deep.equal(['plugin lua', 'plugin lua'])
     })
 
-    it('skips a sealed logger or fault-tolerant limit, and refuses requests for any other sealed row', () => {
+    it('skips an undecryptable logger or fault-tolerant limit, and rejects requests for any other undecryptable row', () => {
       const chains = open([shipped('guard'), shipped('logger', 0, { streams: 'logs' })])
       for (const row of [rowOf('logger', sealed), rowOf('guard', { ...sealed, fault_tolerant: true })])
         expect(chains.buildChain([row])).deep.equal({ steps: [], unusable: undefined })
@@ -131,7 +131,7 @@ describe('PluginChains', () => {
       )
     })
 
-    it('refuses requests for a row that was written for a custom plugin of the same name', () => {
+    it('rejects requests for a row that was written for a custom plugin of the same name', () => {
       const { unusable } = open([shipped('a')], { isForNamesake: () => true }).buildChain([rowOf('a')])
       expect(unusable?.message).equal('plugin a (id): this node does not have the plugin')
     })

@@ -24,7 +24,7 @@ const api: Row = { id: 'api', created_at: 1, request_host: 'a.com', upstream_url
 const renewed: Row = { ...api, upstream_url: 'http://new' }
 const waitMs = 700
 
-function asking(position: string | undefined, headers: readonly string[] = []): IncomingRequest {
+function requestWithPosition(position: string | undefined, headers: readonly string[] = []): IncomingRequest {
   const own = position === undefined ? [] : ['x-troop-min-position', position]
   return {
     method: 'GET',
@@ -51,7 +51,7 @@ describe('request with X-Troop-Min-Position', () => {
   let clock: ManualClock
   let lines: Parameters<typeof collect>[0]
 
-  /** The catalog is at position 2 then: the API is there. */
+  /** Afterwards the catalog is at position 2, and has the API. */
   function resolverOf({
     trustedIps = [] as string[],
     freshness = undefined as Deadline | undefined,
@@ -88,13 +88,14 @@ describe('request with X-Troop-Min-Position', () => {
   it('is resolved synchronously if the position is applied', () => {
     const resolver = resolverOf()
     for (const position of ['0', '1', '2', '002']) {
-      expect(upstreamOf(resolver.resolve(asking(position), patient) as Resolution), position).equal(
-        'http://old',
-      )
+      expect(
+        upstreamOf(resolver.resolve(requestWithPosition(position), patient) as Resolution),
+        position,
+      ).equal('http://old')
     }
   })
 
-  it('asks the catalog nothing without the header', () => {
+  it('does not wait for the catalog without the header', () => {
     const resolver = resolverOf()
     catalog.position = () => expect.fail()
     const client: Client = {
@@ -102,12 +103,14 @@ describe('request with X-Troop-Min-Position', () => {
         return expect.fail()
       },
     }
-    expect(upstreamOf(resolver.resolve(asking(undefined), client) as Resolution)).equal('http://old')
+    expect(upstreamOf(resolver.resolve(requestWithPosition(undefined), client) as Resolution)).equal(
+      'http://old',
+    )
   })
 
   it('waits for the position, and is resolved as of then', async () => {
     const resolver = resolverOf()
-    const resolved = resolver.resolve(asking('3'), patient)
+    const resolved = resolver.resolve(requestWithPosition('3'), patient)
     await settle()
     expect(catalog.waitedFor).deep.equal([3])
     catalog.put('apis', renewed)
@@ -117,7 +120,7 @@ describe('request with X-Troop-Min-Position', () => {
 
   it('gets 503 with Retry-After after its maximum wait, never an older state', async () => {
     const resolver = resolverOf()
-    const resolved = resolver.resolve(asking('4'), patient)
+    const resolved = resolver.resolve(requestWithPosition('4'), patient)
     catalog.put('apis', renewed)
     clock.advance(waitMs - 1)
     await settle()
@@ -142,7 +145,7 @@ describe('request with X-Troop-Min-Position', () => {
   it('stops waiting when the client disconnects', async () => {
     const resolver = resolverOf()
     const client = new AbortController()
-    const resolved = resolver.resolve(asking('99'), { abortSignal: client.signal })
+    const resolved = resolver.resolve(requestWithPosition('99'), { abortSignal: client.signal })
     client.abort()
     await resolved
     expect(catalog.waitedFor).deep.equal([])
@@ -151,19 +154,23 @@ describe('request with X-Troop-Min-Position', () => {
   it('gets 503 at once while too many requests wait, and waits again afterwards @slow', async () => {
     const resolver = resolverOf()
     const clients = Array.from({ length: 1000 }, () => new AbortController())
-    const waiting = clients.map(({ signal }) => resolver.resolve(asking('99'), { abortSignal: signal }))
-    expect(status(resolver.resolve(asking('99'), patient))).equal(503)
-    expect(status(resolver.resolve(asking('2'), patient)), 'what is there needs no room').equal(undefined)
+    const waiting = clients.map(({ signal }) =>
+      resolver.resolve(requestWithPosition('99'), { abortSignal: signal }),
+    )
+    expect(status(resolver.resolve(requestWithPosition('99'), patient))).equal(503)
+    expect(status(resolver.resolve(requestWithPosition('2'), patient)), 'what is there needs no room').equal(
+      undefined,
+    )
     clients[0]?.abort()
     await waiting[0]
-    expect(resolver.resolve(asking('99'), patient)).instanceOf(Promise)
+    expect(resolver.resolve(requestWithPosition('99'), patient)).instanceOf(Promise)
     clock.advance(waitMs)
     expect((await Promise.all(waiting)).map(status)).deep.equal(Array(1000).fill(503))
     await settle()
     expect(catalog.waitedFor).deep.equal([])
   })
 
-  it('is checked again in each attempt, since a restored datastore takes positions back', async () => {
+  it('is checked again in each attempt, since a restored datastore can lose positions', async () => {
     const resolver = resolverOf()
     let held = 0
     catalog.onLookup = async () => {
@@ -171,14 +178,14 @@ describe('request with X-Troop-Min-Position', () => {
       catalog.put('apis', renewed)
       catalog.rewind(1)
     }
-    expect(upstreamOf(await resolver.resolve(asking('2'), patient))).equal(503)
+    expect(upstreamOf(await resolver.resolve(requestWithPosition('2'), patient))).equal(503)
     held = 0
-    expect(upstreamOf(await resolver.resolve(asking('1'), patient))).equal('http://new')
+    expect(upstreamOf(await resolver.resolve(requestWithPosition('1'), patient))).equal('http://new')
   })
 
-  it('gets 503 if the position is taken back before the response', async () => {
+  it('gets 503 if the position is lost in a restore before the response', async () => {
     const resolver = resolverOf()
-    const resolved = resolver.resolve(asking('3'), patient)
+    const resolved = resolver.resolve(requestWithPosition('3'), patient)
     catalog.put('apis', renewed)
     catalog.rewind(2)
     expect(upstreamOf(await resolved)).equal(503)
@@ -187,11 +194,11 @@ describe('request with X-Troop-Min-Position', () => {
   it('gets 503 while the node receives no changes, at once and while waiting', async () => {
     const resolver = resolverOf()
     const client = new AbortController()
-    const waiting = resolver.resolve(asking('3'), { abortSignal: client.signal })
+    const waiting = resolver.resolve(requestWithPosition('3'), { abortSignal: client.signal })
     catalog.position = catalog.view = () => {
       throw new LookupUnavailable('anything')
     }
-    expect(status(resolver.resolve(asking('3'), patient))).equal(503)
+    expect(status(resolver.resolve(requestWithPosition('3'), patient))).equal(503)
     client.abort()
     expect(status(await waiting)).equal(503)
   })
@@ -199,15 +206,18 @@ describe('request with X-Troop-Min-Position', () => {
   it('gets 400 for an invalid position, with name and value', () => {
     const resolver = resolverOf()
     for (const value of ['', 'x', '-1', '+1', '1.0', '1e3', '0x1', '1 2', '٣']) {
-      const { response } = resolver.resolve(asking(value), patient) as Resolution
+      const { response } = resolver.resolve(requestWithPosition(value), patient) as Resolution
       expect(response?.status, value).equal(400)
       expect(response?.body, value).deep.equal({
         message: `X-Troop-Min-Position: expected a non-negative integer, as X-Troop-Position of a write gives it, got "${value}"`,
       })
     }
-    const twice = resolver.resolve(asking('1', ['X-Troop-Min-Position', '2']), patient) as Resolution
+    const twice = resolver.resolve(
+      requestWithPosition('1', ['X-Troop-Min-Position', '2']),
+      patient,
+    ) as Resolution
     expect(JSON.stringify(twice.response?.body)).match(/got \\"1, 2\\"/)
-    const long = resolver.resolve(asking('x'.repeat(10_000)), patient) as Resolution
+    const long = resolver.resolve(requestWithPosition('x'.repeat(10_000)), patient) as Resolution
     expect(JSON.stringify(long.response?.body).length).below(200)
     expect(lines).deep.equal([])
   })
@@ -215,7 +225,7 @@ describe('request with X-Troop-Min-Position', () => {
   it('waits for a position beyond the largest number', async () => {
     const resolver = resolverOf()
     for (const value of ['9007199254740993', '9'.repeat(400)]) {
-      const resolved = resolver.resolve(asking(value), patient)
+      const resolved = resolver.resolve(requestWithPosition(value), patient)
       await settle()
       expect(catalog.waitedFor).deep.equal([Number.MAX_SAFE_INTEGER])
       clock.advance(waitMs)
@@ -227,19 +237,19 @@ describe('request with X-Troop-Min-Position', () => {
     const outside = ['X-Forwarded-For', '8.8.8.8']
     for (const [trustedIps, headers] of [
       [['192.168.0.0/16'], []],
-      // Through a proxy that is trusted, and not trusted itself.
+      // An untrusted client behind a trusted proxy.
       [['10.0.0.0/8'], outside],
     ] as const) {
       const resolver = resolverOf({ trustedIps: [...trustedIps] })
       for (const position of ['99', 'x']) {
-        const resolution = resolver.resolve(asking(position, headers), patient) as Resolution
+        const resolution = resolver.resolve(requestWithPosition(position, headers), patient) as Resolution
         expect(upstreamOf(resolution)).equal('http://old')
       }
     }
     for (const headers of [[], ['X-Forwarded-For', '10.2.3.4']]) {
       const resolver = resolverOf({ trustedIps: ['10.0.0.0/8'] })
-      expect(resolver.resolve(asking('99', headers), patient)).instanceOf(Promise)
-      expect(status(resolver.resolve(asking('x', headers), patient))).equal(400)
+      expect(resolver.resolve(requestWithPosition('99', headers), patient)).instanceOf(Promise)
+      expect(status(resolver.resolve(requestWithPosition('x', headers), patient))).equal(400)
     }
   })
 })
@@ -275,7 +285,8 @@ describe('request to a node with a maximum staleness', () => {
 
   it('is served while the node is fresh, not before or after', () => {
     const { clock, freshness, resolver } = made()
-    const status = () => (resolver.resolve(asking(undefined), patient) as Resolution).response?.status
+    const status = () =>
+      (resolver.resolve(requestWithPosition(undefined), patient) as Resolution).response?.status
     expect(status()).to.equal(503)
     freshness.set({ monotonic: 100, wall: 100 })
     expect(status()).to.equal(undefined)
@@ -290,7 +301,7 @@ describe('request to a node with a maximum staleness', () => {
     freshness.set({ monotonic: 100, wall: 100 })
     const looked = Promise.withResolvers<void>()
     catalog.onLookup = () => looked.promise
-    const resolution = resolver.resolve(asking(undefined), patient)
+    const resolution = resolver.resolve(requestWithPosition(undefined), patient)
     clock.advance(100)
     looked.resolve()
     expect((await resolution).response).to.include({ status: 503 })

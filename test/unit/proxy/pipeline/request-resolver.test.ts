@@ -268,7 +268,7 @@ describe('RequestResolver', () => {
     })
   })
 
-  it('ends the access phase with a refusal, and keeps all plugins for the later phases', async () => {
+  it('ends the access phase with a rejection, and keeps all plugins for the later phases', async () => {
     const resolver = resolverOf(marker('after', 900))
     putKeyAuth()
     catalog.put('plugins', configured('after'))
@@ -290,7 +290,7 @@ describe('RequestResolver', () => {
     }
   })
 
-  it('refuses requests that need a missing plugin, and logs that once', async () => {
+  it('rejects requests that need a missing plugin, and logs that once', async () => {
     const resolver = resolverOf()
     catalog.put('plugins', configured('not-here'))
     for (let i = 0; i < 3; i++) expect((await resolver.resolve(incoming())).response?.status).equal(503)
@@ -306,7 +306,7 @@ describe('RequestResolver', () => {
     expect((await resolver.resolve(incoming())).response).equal(undefined)
   })
 
-  it('refuses a consumer with a missing plugin', async () => {
+  it('rejects a consumer with a missing plugin', async () => {
     const resolver = resolverOf()
     putKeyAuth()
     catalog.put('plugins', configured('not-here', {}, { consumer_id: 'bob' }))
@@ -398,7 +398,7 @@ describe('RequestResolver', () => {
       expect((await resolver.resolve(incoming())).response?.status).equal(401)
     })
 
-    it('refuses a request whose key is deleted after its lookup', async () => {
+    it('rejects a request whose key is deleted after its lookup', async () => {
       const resolver = resolverOf()
       putKeyAuth()
       let held = 0
@@ -408,7 +408,7 @@ describe('RequestResolver', () => {
       expect((await resolver.resolve(incoming('/?apikey=k'))).response?.status).equal(403)
     })
 
-    it('drops the refusal of a plugin that is deleted meanwhile', async () => {
+    it('drops the rejection of a plugin that is deleted meanwhile', async () => {
       const resolver = resolverOf()
       putKeyAuth()
       let held = 0
@@ -486,7 +486,7 @@ describe('RequestResolver', () => {
     expect(named.response?.body).deep.include({ request_path: '/', request_host: ['nobody.com'] })
   })
 
-  it('accepts refusals that a plugin throws or rejects with', async () => {
+  it('accepts a Refusal that a plugin throws, or rejects its promise with', async () => {
     for (const access of [
       () => {
         throw new Refusal(418, 'tea')
@@ -553,7 +553,7 @@ describe('RequestResolver', () => {
     expect((await resolver.resolve(incoming())).plugin).equal(undefined)
   })
 
-  it('refuses a body that is declared larger than the limit before any plugin runs', async () => {
+  it('rejects a body that is declared larger than the limit before any plugin runs', async () => {
     bodyBytesMax = 10
     const resolver = resolverWith(marker('a', 1))
     const send = (bytes: string) => resolver.resolve(incoming('/', ['Content-Length', bytes]))
@@ -588,7 +588,7 @@ describe('RequestResolver', () => {
     const refuse = () => Promise.reject(new Refusal(403, 'no'))
     const fail = () => Promise.reject(new Error('bug'))
 
-    it('runs afterAccess after the others have passed or refused, but not after a failure', async () => {
+    it('runs afterAccess after the others have passed or rejected the request, but not after a failure', async () => {
       for (const [act, status, count] of [
         [() => undefined, undefined, 1],
         [() => ({ status: 204 }), 204, 1],
@@ -610,7 +610,7 @@ describe('RequestResolver', () => {
       'the preparation of a stand-in': { standIn: { kind: 'cache', plugin: 'owner', prepare: fail } },
     }
     for (const [title, members] of Object.entries(deferred))
-      it(`blames a failure in ${title} on its owner`, async () => {
+      it(`attributes a failure in ${title} to its owner`, async () => {
         const owner = {
           ...acting('owner', 2, (request) => void Object.assign(request, members)),
           needsFinalRequest: true,
@@ -626,7 +626,7 @@ describe('RequestResolver', () => {
       })
   })
 
-  it("drops a consumer's plugins when a plugin removes the consumer, unless it has shown a credential", async () => {
+  it("drops a consumer's plugins when a plugin removes the consumer, unless it has presented a credential", async () => {
     for (const [credential, expected] of [
       [null, []],
       [bobsKey, ['guard']],
@@ -642,7 +642,7 @@ describe('RequestResolver', () => {
     }
   })
 
-  it("runs a consumer's own guard that is identified after a model, and no guard twice", async () => {
+  it('runs the security plugin of a consumer that is identified after a model call, and runs no such plugin twice', async () => {
     const resolver = resolverWith(
       marker('first', 6),
       { ...marker('model', 5), callsModel: true },

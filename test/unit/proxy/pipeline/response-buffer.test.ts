@@ -19,7 +19,7 @@ function budgetOf(bytesMax: number, file = new MemoryFile(20)): BodyBudget {
   return new BodyBudget({ ...room, clock: new ManualClock(), counters: new ProxyCounters() })
 }
 
-/** The client takes one chunk for each drain. */
+/** The client reads one chunk for each drain. */
 class Download {
   readonly buffer: ResponseBuffer
   readonly faults: unknown[] = []
@@ -55,7 +55,7 @@ class Download {
 }
 
 describe('the buffer of a response', () => {
-  it('lets the service go on at the pace of its client, while another response wants the room', async () => {
+  it('lets the service continue at the pace of its client, while another response waits for the buffer space', async () => {
     const budget = budgetOf(0)
     const [first, second] = [new Download(budget), new Download(budget)]
     await first.fill()
@@ -70,7 +70,7 @@ describe('the buffer of a response', () => {
     expect([first.received / blockBytes, first.faults, second.faults]).deep.equal([40, [], []])
   })
 
-  it('writes many blocks at once, and frees each one that the client has taken', async () => {
+  it('writes many blocks at once, and frees each one that the client has read', async () => {
     const file = new MemoryFile(20)
     const budget = budgetOf(2 ** 30, file)
     const download = new Download(budget)

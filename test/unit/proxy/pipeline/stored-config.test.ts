@@ -34,7 +34,7 @@ describe('a stored configuration', () => {
         phases,
       )
 
-    it('refuses requests if the plugin has a phase that can change them', () => {
+    it('rejects requests if the plugin has a phase that can change them', () => {
       for (const phase of ['certificate', 'preread', 'rewrite', 'access', 'headers'])
         expect(faultOf({ [phase]: nothing }), phase).include({ closes: true })
       expect(faultOf()?.reason).match(/^url \w/)
@@ -48,7 +48,7 @@ describe('a stored configuration', () => {
     })
   })
 
-  it('refuses requests if a reference inside a text has no value', () => {
+  it('rejects requests if a reference inside a string has no value', () => {
     const embeds = { referencesIn: () => [reference], value: text() }
     const stored = { lines: [`Bearer ${reference}`] }
     const faultWith = (value: string | null) =>

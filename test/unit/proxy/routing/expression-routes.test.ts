@@ -109,7 +109,7 @@ describe('routes with an expression', () => {
     )
   })
 
-  it('strip the beginning that the last passing comparison of the path has matched', () => {
+  it('strip the path prefix that the last passing comparison of the path has matched', () => {
     const stripped = {
       'http.path == "/shop/7"': '/shop/7',
       'http.path ^= "/cart" || http.path ^= "/shop"': '/shop',
@@ -135,14 +135,14 @@ describe('routes with an expression', () => {
     })
   })
 
-  it('match in doubt if the stored expression cannot run', () => {
+  it('match every request that they might match if the stored expression cannot run', () => {
     expect(matchOf([{ expression: 'http.later == 1' }])).to.not.equal(null)
     expect(matchOf([{ expression: 'http.path ~ "(?=a)"' }])).to.not.equal(null)
     expect(matchOf([{ expression: '!(http.path ~ "(?=a)")' }])).to.not.equal(null)
     expect(matchOf([{ expression: 'http.host == "x.test" && http.path ~ "(?=a)"' }])).to.equal(null)
   })
 
-  it('take a request from an API of Kong 0.8 only if they are more exact', () => {
+  it('take a request from an API of Kong 0.8 only if they are more specific', () => {
     const wins = (expression: string) =>
       indexOf([{ expression }]).match(requestOf(), { host: 1, pathLength: 2 }) !== null
     expect(wins('http.host == "s.test" && http.path ^= "/s"')).to.equal(true)
@@ -151,7 +151,7 @@ describe('routes with an expression', () => {
     expect(wins('http.path ^= "/shop" && (http.host == "x.test" || http.method == "GET")')).to.equal(false)
   })
 
-  it('are explained by the one attribute that they lack, or by the rule by which they lose', () => {
+  it('are explained by the one attribute that does not match, or by the rule by which they lose', () => {
     const explanation = new Explanation(requestOf())
     const routes: Fields[] = [
       { expression: 'http.path ^= "/s"', priority: 2 },

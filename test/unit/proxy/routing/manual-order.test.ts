@@ -23,14 +23,14 @@ async function acceptedOf(inputs: readonly object[]): Promise<Route[]> {
   return prepared.flatMap((one) => (one.kind === 'valid' ? [one.row as Route] : []))
 }
 
-describe('the router, beside the manual', () => {
+describe('the router, compared with the manual', () => {
   it('sends each request where a plain reading of the manual does, for any accepted routes @slow', async () => {
     let contested = 0
     const routes = fc.array(route, { minLength: 2, maxLength: 14, size: 'max' })
     const requests = fc.array(request, { minLength: 30, maxLength: 30 })
     const property = fc.asyncProperty(routes, requests, async (inputs, requests) => {
       const accepted = await acceptedOf(inputs)
-      // Small limits, so that a few routes take every form of the tables.
+      // Small limits, so that a few routes exercise every form of the index tables.
       const index = new RouteIndex({ limits: { listMax: 2, samePathMax: 1, mapMax: 2 } })
       for (const one of accepted) index.insert(one)
       for (const { uri, ...sent } of requests) {
@@ -52,7 +52,7 @@ const words = (...values: string[]) => fc.constantFrom(...values)
 const some = <T>(value: fc.Arbitrary<T>) => fc.option(fc.uniqueArray(value, { maxLength: 3 }), { freq: 3 })
 
 /**
- * Pieces whose combinations have literal beginnings, alternatives, repetitions above RE2's limit, and syntax
+ * Pieces whose combinations have literal prefixes, alternatives, repetitions above RE2's limit, and syntax
  * errors.
  */
 const regexPieces = [
@@ -76,7 +76,7 @@ const regexTails = ['', '', '?', '*', '+', '{1,2}', '{0,2048}', '$', ')', '\\Z']
 const regex = fc
   .array(fc.tuple(words(...regexPieces), words(...regexTails, '', '', '', '', '', '')), { maxLength: 3 })
   .map((parts) => parts.flat().join(''))
-  // JavaScript, in which the manual is read, has no repetition of a repetition.
+  // JavaScript, which the reference router uses, has no repetition of a repetition.
   .filter((text) => !/[*+}][*+{]/.test(text))
 
 const route = fc.record({

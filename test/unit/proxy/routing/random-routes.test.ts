@@ -8,7 +8,7 @@ import { makeRoute, requestOf } from '../../../support/proxy/routing.ts'
 
 describe('RouteIndex, with random routes', () => {
   it('finds the same route as a comparison with all of them, through any inserts and removals', () => {
-    // Small limits, so that a few routes take every form of the tables.
+    // Small limits, so that a few routes exercise every form of the index tables.
     const limits = { listMax: 1, samePathMax: 1, mapMax: 2 }
     const served = ({ service }: Route) => service !== 'off'
     fc.assert(

@@ -1,4 +1,4 @@
-// Requests to a real Kong 3.9.3: which service took them, and what it received.
+// Recorded requests to a real Kong 3.9.3: which service took them, and what it received.
 import { expect } from 'chai'
 import { upstreamHost, upstreamPath } from '../../../../src/proxy/routing/plans/upstream-request.ts'
 import type { Route } from '../../../../src/proxy/routing/router/route.ts'
@@ -26,7 +26,7 @@ const services: Readonly<Record<string, string | undefined>> = {
   echo: undefined,
 }
 
-/** As they were set up, in this order. */
+/** The routes, in the order in which they were created. */
 const routes: readonly (readonly [service: string, fields: Omit<Route, 'id'>])[] = [
   ['A', { hosts: ['plain.example'] }],
   ['B', { hosts: ['plain.example'], paths: ['/b'] }],
@@ -72,7 +72,7 @@ const routes: readonly (readonly [service: string, fields: Omit<Route, 'id'>])[]
   ['echo', { hosts: ['host-kept.example'], preserve_host: true }],
 ]
 
-/** Cases about other things: upstream entities, and routes that are asked without TLS. */
+/** Cases about other things: upstream entities, and routes that are requested without TLS. */
 const others = /^host: host_header/
 
 /**
@@ -85,8 +85,8 @@ const otherSpellings = [
   'host: preserve_host, upper case',
 ]
 
-describe('the match, and what is forwarded', () => {
-  it('are those of the recordings of Kong 3.9.3', function () {
+describe('the matched route and the forwarded request', () => {
+  it('equal the recordings of Kong 3.9.3', function () {
     const recorded = requireSample<Exchange>(this, 'contract/v3/recordings/proxy.jsonl').filter(
       ({ name }) => /^(match|path|path as sent|host): /.test(name) && !others.test(name),
     )

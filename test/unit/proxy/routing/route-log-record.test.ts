@@ -7,7 +7,7 @@ import type { CompletedRequest } from '../../../../src/proxy/pipeline/log-record
 import { routeLogRecord } from '../../../../src/proxy/routing/dialect/route-log-record.ts'
 import { itHolds } from '../../../support/property.ts'
 
-// With so few values, a record often has a value of the last one, in the same place or under another name.
+// With so few values, a record often has a value of the last one, in the same field or under another name.
 const text = fc.constantFrom('', 'a', '"\\', '\n\x7f', 'é€😀', '\ud800', 'a=1&a&__proto__=%00&constructor&2')
 const bytes = fc.constantFrom('', 'a', '"', '\\', 'a\tb', '\xc3\xa9', '\xff')
 const name = fc.constantFrom('a', 'A', 'b', '7', '!', '__proto__', 'constructor', 'Host', 'Authorization')
@@ -48,17 +48,21 @@ const completedRequest = fc.record({
 }) as fc.Arbitrary<unknown> as fc.Arbitrary<CompletedRequest>
 
 describe('routeLogRecord', () => {
-  itHolds('has the same text as a draft and as an object, after any other records', 200, (numRuns) => {
-    const agrees = (requests: CompletedRequest[]) => {
-      const writer = new JsonWriter()
-      for (const completed of [...requests, ...requests]) {
-        const draft = routeLogRecord(completed, true)
-        expect(draft).to.be.instanceOf(RecordDraft)
-        expect(writer.write(draft)).to.equal(JSON.stringify(routeLogRecord(completed, false)))
+  itHolds(
+    'serializes to the same JSON from a RecordDraft as from an object, whatever records came before',
+    200,
+    (numRuns) => {
+      const agrees = (requests: CompletedRequest[]) => {
+        const writer = new JsonWriter()
+        for (const completed of [...requests, ...requests]) {
+          const draft = routeLogRecord(completed, true)
+          expect(draft).to.be.instanceOf(RecordDraft)
+          expect(writer.write(draft)).to.equal(JSON.stringify(routeLogRecord(completed, false)))
+        }
       }
-    }
-    fc.assert(fc.property(fc.array(completedRequest, { minLength: 1, maxLength: 4 }), agrees), { numRuns })
-  })
+      fc.assert(fc.property(fc.array(completedRequest, { minLength: 1, maxLength: 4 }), agrees), { numRuns })
+    },
+  )
 
   it('keeps the changes of a plugin out of later records', () => {
     const [completed] = fc.sample(

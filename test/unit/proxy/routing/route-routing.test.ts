@@ -18,7 +18,7 @@ import { itHolds } from '../../../support/property.ts'
 import { routeId } from '../../../support/proxy/routing.ts'
 
 describe('RouteRouting', () => {
-  it('leaves a request to an API unless the route is more exact, for random pairs', () => {
+  it('leaves a request to an API unless the route is more specific, for random pairs', () => {
     fc.assert(
       fc.property(api, route, request, (api, route, { host, path }) => {
         const { router, tables, routing } = routingOfBoth()
@@ -49,7 +49,7 @@ describe('RouteRouting', () => {
       expect(routing.match(requestOf(host, '/'))?.subject.id).equal(routeId('80'))
   })
 
-  itHolds('refuses paths that common servers read as those of another route', 5000, (numRuns) => {
+  itHolds('rejects paths that common servers read as those of another route', 5000, (numRuns) => {
     const anyRoute = fc.constantFrom('/', '/a', '/a/b', '/ab', '~/a/.*b')
     const pieces = ['a', 'b', '/', '/..', '/.', '%2F', '\\', '%5C', '%61', '%2e%2E', '%25', '%252F']
     const path = fc.array(fc.constantFrom(...pieces), { maxLength: 8 }).map((parts) => `/${parts.join('')}`)
@@ -81,7 +81,7 @@ describe('RouteRouting', () => {
     )
   })
 
-  it('answers 421 if a route with snis would take the request on a connection for its host', () => {
+  it('returns 421 if a route with snis would take the request on a connection for its host', () => {
     const { tables, routing } = routingOfBoth()
     for (const [i, name] of ['c.test', 'd.test'].entries())
       tables.projections.gateway_routes?.patch(null, { id: routeId(`${i + 1}`), hosts: [name], snis: [name] })
@@ -111,7 +111,7 @@ describe('RouteRouting', () => {
     expect(routing.match(requestOf('a.test..', '/'))?.subject.id).equal('api')
   })
 
-  it('matches each reading of a path once', () => {
+  it('matches each interpretation of a path once', () => {
     const { router, tables, routing } = routingOfBoth()
     router.patch(null, { id: 'api', created_at: 1, upstream_url: 'http://up/base', request_path: '/' })
     tables.projections.gateway_routes?.patch(null, { id: routeId('1'), paths: ['/b'] })
@@ -121,13 +121,13 @@ describe('RouteRouting', () => {
       matches++
       return match(...input)
     }
-    // It has some hundred readings.
+    // It has several hundred interpretations.
     const path = `${'/a'.repeat(12)}///..\\/../..a%5C..\\%5C/....%2F%5C/...%2F..%5C\\/../..a%2F//../..\\..%2F..`
     expect(routing.match(requestOf('a.test', path))?.subject.id).equal('api')
     expect(matches).within(100, 1000)
   })
 
-  it('answers as Kong 3 while it is empty and expects routes, and as Kong 0.8 once it has only APIs', () => {
+  it('responds like Kong 3 while it is empty and expects routes, and like Kong 0.8 once it has only APIs', () => {
     const request = requestOf('a.test', '/')
     expect(routingOfBoth().routing.dialect.subject).equal('api')
     const { router, routing } = routingOfBoth(true)
@@ -155,7 +155,7 @@ function routingOfBoth(expectsRoutes = false, portMaps: readonly string[] = []) 
   return { router, tables, routing }
 }
 
-/** Exactness of host and path; undefined without a match. */
+/** The specificity of host and path; undefined without a match. */
 type Exactness = readonly [host: number, path: number] | undefined
 
 function exactnessOfApi({ request_host, request_path }: Row, host: string, path: string): Exactness {

@@ -1,4 +1,4 @@
-// What a worker keeps and logs of the requests that fail.
+// The records that a worker keeps and logs for failed requests.
 import { expect } from 'chai'
 import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import { fitMessage } from '../../../../src/features/requests/record-messages.ts'
@@ -13,7 +13,7 @@ import { collect } from '../../../support/proxy/gateway.ts'
 const bytesOf = (text: string) => Buffer.from(text).toString('latin1')
 
 describe('the record of a request', () => {
-  it('has no login, query, fragment, referer or user agent', () => {
+  it('has no URL credentials, query, fragment, referer or user agent', () => {
     const headers = { referer: 'http://a.test/?secret', userAgent: 'secret', host: 'me:secret@shop.test' }
     for (const target of ['/a?secret', '/a#secret', 'http://me:secret@shop.test/a?secret']) {
       const record = recordOf(endedRequest(502, 'orders', { ...headers, target }))
@@ -22,25 +22,25 @@ describe('the record of a request', () => {
     }
   })
 
-  it('escapes what a terminal obeys, and keeps letters', () => {
+  it('escapes terminal control characters, and keeps letters', () => {
     const target = bytesOf('/ü\u001b[2J\u009b\u202e')
     expect(recordOf(endedRequest(404, 'orders', { target })).path).to.equal('/ü\\u001b[2J\\u009b\\u202e')
     expect(recordOf(endedRequest(404, 'orders', { target: '/\x9b\xff' })).path).to.equal('/\\u009bÿ')
   })
 
-  it('names a consumer by its id if the name would be changed', () => {
+  it('identifies a consumer by its id if escaping would change its name', () => {
     for (const username of ['a\nb', 'x'.repeat(501)]) {
       const { consumer } = recordOf(endedRequest(502, 'orders', { consumerRow: { id: '7', username } }))
       expect(consumer).to.deep.equal({ id: '7', name: null })
     }
   })
 
-  it('cuts strings at 500 bytes, between two characters', () => {
+  it('truncates strings at 500 bytes, between two characters', () => {
     const { path } = recordOf(endedRequest(404, 'orders', { target: bytesOf(`/${'😀'.repeat(200)}`) }))
     expect(path).to.equal(`/${'😀'.repeat(124)}`)
   })
 
-  it('is escaped if another node has not done so, and refused with an impossible time', () => {
+  it('is escaped if another node has not done so, and rejected with an impossible time', () => {
     const record = recordOf(endedRequest(502))
     expect(requestRecord.parse(record)).to.deep.equal(record)
     expect(requestRecord.parse({ ...record, reason: '\u001b' }).reason).to.equal('\\u001b')
@@ -64,7 +64,7 @@ describe('RecentRefusals', () => {
     return Object.fromEntries([...kinds].map(([kind, records]) => [kind, records.length]))
   }
 
-  it('lets no refusal push out a failure, and no failure a refusal', () => {
+  it('does not let rejections evict failures, nor failures evict rejections', () => {
     expect(keptAfter([500, 502, 'a'], [10_000, 404, 'a'])).to.deep.equal({ '502 a': 500, '404 a': 100 })
     expect(keptAfter([3, 401, 'a'], [2000, 502, 'a'])).to.deep.equal({ '401 a': 3, '502 a': 500 })
   })
@@ -73,7 +73,7 @@ describe('RecentRefusals', () => {
     expect(keptAfter([12, 502, 'a'], [5000, 502, 'b'])).to.deep.equal({ '502 a': 12, '502 b': 488 })
   })
 
-  it('gives half of the room to the newest requests, however many routes have failed before', () => {
+  it('gives half of the capacity to the newest requests, however many routes have failed before', () => {
     const routes = Array.from({ length: 600 }, (_, i) => [1, 502, `old-${i}`] as const)
     expect(keptAfter(...routes, [250, 502, 'new'])['502 new']).to.equal(250)
   })

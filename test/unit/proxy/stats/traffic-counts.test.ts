@@ -8,7 +8,7 @@ import {
 } from '../../../../src/proxy/stats/traffic-counts.ts'
 
 describe('counts of routes', () => {
-  it('tell errors from client errors, and estimate the latency', () => {
+  it('distinguish server errors from client errors, and estimate the latency', () => {
     const counts = new BusiestCounts()
     for (const status of [200, 399, 400, 499, 500]) counts.count('a', status, 15)
     expect(figuresOf(counts.get('a') ?? [], routeBoundsMs)).to.deep.equal({

@@ -43,7 +43,7 @@ describe('the masked plan of a file', () => {
   })
   const changed = '~ plugin request-transformer config.add.headers'
 
-  it('names the headers that change, also beside one that is added', async () => {
+  it('shows the names of changed headers, even if another header is added', async () => {
     const before = adding('A:old', 'B:same')
     expect(await linesOf([before], [adding('A:new', 'B:same')])).to.deep.equal([`${changed} changes: A`])
     expect(await linesOf([before], [adding('A:new', 'B:same', 'C:1')])).to.deep.equal([

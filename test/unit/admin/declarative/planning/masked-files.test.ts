@@ -4,7 +4,7 @@ import { maskEntries, maskStored } from '../../../../../src/admin/declarative/pl
 import { mask } from '../../../../../src/model/tables/masks.ts'
 import { keyauthCredentials as entity } from '../../../../../src/plugins/shipped/key-auth/keyauth-credentials.ts'
 
-describe("a reader's plan", () => {
+describe('the plan that a read-only token gets', () => {
   it('has the same mask for a stored secret and for any guess, and counts the masked entries', () => {
     const stored = maskStored(
       new Map([[entity.name, entity]]),

@@ -19,7 +19,7 @@ function plan(entries: readonly Entry[], stored: StoredRows, scope: Scope = { pr
   return planChanges({ entities, entries, stored, scope, nowMs: 1e12, random: systemRandom })
 }
 
-/** Does what the transaction does, and refuses what Postgres would. */
+/** Does what the transaction does, and rejects what Postgres would. */
 function apply({ changes, followers, conflicts }: Plan, stored: StoredRows): StoredRows {
   expect(conflicts.map(({ message }) => message)).to.deep.equal([])
   const rows = new Map(kinds.map((kind) => [kind, new Map(stored.get(kind)?.map((row) => [row.id, row]))]))
@@ -52,7 +52,10 @@ function apply({ changes, followers, conflicts }: Plan, stored: StoredRows): Sto
   return new Map([...rows].map(([kind, table]) => [kind, [...table.values()]]))
 }
 
-/** Rows without what the file leaves to the gateway, and references by what the other row is. */
+/**
+ * Returns the rows without generated fields, and with each reference replaced by the content of the row that
+ * it refers to.
+ */
 function contentOf(stored: StoredRows): Json {
   const content = (kind: string, id: Json | undefined): Json => {
     const row = stored.get(kind)?.find((row) => row.id === id)
@@ -71,7 +74,7 @@ function contentOf(stored: StoredRows): Json {
   )
 }
 
-describe('plan', () => {
+describe('the plan for a configuration file', () => {
   it('deletes the certificates of acme only if their tag is selected', () => {
     const tags = ['managed-by-acme']
     const stored = new Map<string, Row[]>([
@@ -85,7 +88,7 @@ describe('plan', () => {
     ])
   })
 
-  itHolds('makes a gateway what any file says, whatever it was before', 300, (numRuns) => {
+  itHolds('brings a gateway to the state of any file, from any previous state', 300, (numRuns) => {
     const check = fc.property(configuration, configuration, (one, other) => {
       const [a, b] = [entriesOf(one), entriesOf(other)]
       const first = apply(plan(a, new Map()), new Map())
@@ -105,31 +108,35 @@ describe('plan', () => {
     fc.assert(check, { numRuns, seed: 1 })
   })
 
-  itHolds('deletes what files created and no longer have, and nothing else', 200, (numRuns) => {
-    let [deleted, kept] = [0, 0]
-    const check = fc.property(configuration, configuration, configuration, (byHand, one, other) => {
-      const present = apply(plan(entriesOf(byHand), new Map()), new Map())
-      const first = plan(entriesOf(one), present, { created: [] })
-      fc.pre(first.conflicts.length === 0)
-      expect(first.changes.filter(({ action }) => action === 'delete')).to.deep.equal([])
-      const between = apply(first, present)
-      const second = plan(entriesOf(other), between, { created: first.created })
-      fc.pre(second.conflicts.length === 0)
-      const removed = second.changes.flatMap(({ action, kind, before }) =>
-        action === 'delete' ? [`${kind} ${before?.id}`] : [],
-      )
-      expect(first.created).to.include.members(removed)
-      const after = apply(second, between)
-      const left = kinds.flatMap((kind) => (after.get(kind) ?? []).map(({ id }) => `${kind} ${id}`))
-      expect(second.created).to.include.members(first.created.filter((name) => left.includes(name)))
-      deleted += removed.length
-      kept += left.length - second.created.length
-    })
-    fc.assert(check, { numRuns, seed: 1 })
-    expect(Math.min(deleted, kept)).to.be.above(numRuns / 2)
-  })
+  itHolds(
+    'deletes the entities that files created and no longer contain, and nothing else',
+    200,
+    (numRuns) => {
+      let [deleted, kept] = [0, 0]
+      const check = fc.property(configuration, configuration, configuration, (byHand, one, other) => {
+        const present = apply(plan(entriesOf(byHand), new Map()), new Map())
+        const first = plan(entriesOf(one), present, { created: [] })
+        fc.pre(first.conflicts.length === 0)
+        expect(first.changes.filter(({ action }) => action === 'delete')).to.deep.equal([])
+        const between = apply(first, present)
+        const second = plan(entriesOf(other), between, { created: first.created })
+        fc.pre(second.conflicts.length === 0)
+        const removed = second.changes.flatMap(({ action, kind, before }) =>
+          action === 'delete' ? [`${kind} ${before?.id}`] : [],
+        )
+        expect(first.created).to.include.members(removed)
+        const after = apply(second, between)
+        const left = kinds.flatMap((kind) => (after.get(kind) ?? []).map(({ id }) => `${kind} ${id}`))
+        expect(second.created).to.include.members(first.created.filter((name) => left.includes(name)))
+        deleted += removed.length
+        kept += left.length - second.created.length
+      })
+      fc.assert(check, { numRuns, seed: 1 })
+      expect(Math.min(deleted, kept)).to.be.above(numRuns / 2)
+    },
+  )
 
-  it('makes the secrets of a plugin once', () => {
+  it('generates the secrets of a plugin only once', () => {
     const { entities } = new GatewayModel({
       plugins: pluginTypes([]),
       clock: systemClock,
@@ -177,7 +184,7 @@ describe('plan', () => {
     expect(JSON.stringify(reports)).include('config.client_secret').and.not.include('hidden')
   })
 
-  it('gives equal plugins different secrets', async () => {
+  it('gives identical plugins different generated secrets', async () => {
     const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
     const services = ['a', 'b'].map((name) => ({ name, host: 'a.test', plugins: [{ name: 'session' }] }))
     const bytes = Buffer.from(JSON.stringify({ _format_version: '3.0', services }))
@@ -194,7 +201,7 @@ describe('plan', () => {
     expect(new Set(secrets).size).to.equal(2)
   })
 
-  it('report no generated key, since the next plan has another', () => {
+  it('reports no generated key, since the next plan generates another', () => {
     const entity = entities.get('jwt_secrets') as Entry['entity']
     const [consumer] = entriesOf({ consumers: [{ fields: { username: 'bob' } }] }) as [Entry]
     const secrets = [{}, { key: 'given' }].map((fields) => ({

@@ -22,7 +22,7 @@ describe('the routes that a plan touches', () => {
       rowsOf: (kind) => (rows[kind] ?? []).map((row) => ({ row })),
     }).map(({ id, action }) => (action ? `${action} ${id}` : id))
 
-  it('are the changed routes, of which one with a new id is deleted and created', () => {
+  it('are the changed routes, and a route with a new id counts as deleted and created', () => {
     expect(touchedBy('routes', { before: cart, after: cart })).to.deep.equal(['update cart'])
     const replaced = { before: { id: 'old' }, after: cart }
     expect(touchedBy('routes', replaced)).to.deep.equal(['delete old', 'create cart'])
@@ -42,7 +42,7 @@ describe('the routes that a plan touches', () => {
     expect(touchedBy('upstreams', { before: { name: 'blog.test' } })).to.deep.equal(['posts'])
   })
 
-  it('are the old and the new place of a plugin', () => {
+  it('are the old and the new route of a moved plugin', () => {
     const moved = { before: { route: 'cart', service: null }, after: { route: null, service: 'blog' } }
     expect(touchedBy('plugins', moved)).to.deep.equal(['cart', 'posts'])
   })

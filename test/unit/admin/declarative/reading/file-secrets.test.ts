@@ -10,7 +10,7 @@ import type { ReportedError } from '../../../../../src/reports/configuration-cha
 const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
 
 describe('the masked errors of a file', () => {
-  /** Returns the message and the hint of each fault. `$V` in the file stands for `value`. */
+  /** Returns the message and the hint of each error. `$V` in the file stands for `value`. */
   async function textsOf(file: JsonObject | string, value = '') {
     const text = typeof file === 'string' ? file : JSON.stringify({ _format_version: '3.0', ...file })
     const bytes = Buffer.from(text)
@@ -42,7 +42,7 @@ describe('the masked errors of a file', () => {
     )
   })
 
-  it('have no hint that is made from the text of a variable', async () => {
+  it('have no hint that is derived from the value of a variable', async () => {
     expect((await textsOf(adding('$V'), 'hush,hush'))[1]).to.equal('write ["******"]')
     expect((await textsOf({ services: [{ name: 'a', url: '$V' }] }, 'pass$hush'))[1]).to.equal(null)
     const services = [{ name: 'a', host: 'a.test', port: '$V' }]
@@ -81,7 +81,7 @@ describe('the secrets of a file', () => {
     expect(secrets.maskText('eu hush 1234567 12345678 true')).to.equal('****** ****** 1234567 ****** true')
   })
 
-  it('are masked in a label only if they fill a name that is no secret itself', async () => {
+  it("are masked in an entity's label only if a variable fills its name, and that name is not a secret field", async () => {
     const file = {
       services: [
         { name: 'shop', host: '$HOST' },
@@ -94,7 +94,7 @@ describe('the secrets of a file', () => {
     expect(secrets.maskLabel('shop, a-hush, ann, b.test:80')).to.equal('shop, a-******, ann, ******')
   })
 
-  it('include each field that a variable has filled, even with a number, nothing, or through the URL', async () => {
+  it('include each field that a variable has filled, even with a number or an empty value, or through the URL', async () => {
     const services = [
       { name: 'a', url: 'http://a.test:$PORT', retries: '$RETRIES', tls_sans: { dnsnames: ['a$EMPTY'] } },
     ]
@@ -118,7 +118,7 @@ describe('the secrets of a file', () => {
       expect(secrets.isFilled(entry, 'other', value), JSON.stringify(value)).to.equal(false)
   })
 
-  it("include written secrets from 8 characters on in their own entity's errors, but no vault reference", async () => {
+  it("include literal secrets of 8 or more characters in their own entity's errors, but no vault reference", async () => {
     const headers = ['A: hush-one', 'B:1234567', 'C:{vault://env/c}']
     const { secrets } = await read({
       plugins: [{ name: 'request-transformer', config: { add: { headers } } }],

@@ -79,11 +79,11 @@ function treeOf(root: unknown): unknown {
 }
 
 describe('parsePlainYaml', () => {
-  it('reads usual files as the YAML library does', () => {
+  it('reads typical files as the YAML library does', () => {
     for (const text of texts) expect(treeOf(parsePlainYaml(text))).to.deep.equal(readByLibrary(text))
   })
 
-  itHolds('leaves what the YAML library reads in another way or refuses', 2000, (numRuns) => {
+  itHolds('declines input that the YAML library reads differently or rejects', 2000, (numRuns) => {
     const edited = fc.record({
       text: fc.constantFrom(...texts),
       edits: fc.array(edit, { minLength: 1, maxLength: 3 }),

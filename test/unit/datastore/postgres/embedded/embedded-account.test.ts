@@ -30,7 +30,7 @@ describe('the account of the embedded server', () => {
     expect(findAccount(`${passwd[0]}\n`)).to.equal(undefined)
   })
 
-  it('needs an entry in /etc/passwd without nss_wrapper, and the error names the remedy', async () => {
+  it('needs an entry in /etc/passwd without nss_wrapper, and the error suggests the remedy', async () => {
     const { userInfo } = os
     os.userInfo = () => {
       throw new Error('uv_os_get_passwd returned ENOENT')
@@ -46,7 +46,7 @@ describe('the account of the embedded server', () => {
     }
   })
 
-  it('uses the permissions of its own class only', () => {
+  it('is checked only against the permission bits of its own class (owner, group or other)', () => {
     const account = { name: 'postgres', uid: 101, gid: 104 }
     const cases = [
       [{ uid: 101, gid: 0, mode: 0o40700 }, true],

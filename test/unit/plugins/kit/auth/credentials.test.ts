@@ -32,7 +32,7 @@ import { ScriptedCatalog } from '../../../../../src/testing/scripted-catalog.ts'
 import { requestWith } from '../../../../support/plugins/socketless-plugin.ts'
 
 describe('credentials in a request', () => {
-  it('are found after Basic, beside a repeated header name or a bearer token', () => {
+  it('are found after Basic, even next to a repeated header name or a bearer token', () => {
     for (const value of [
       'Basic dTpw==',
       '  BASIC  dTpw==  ',
@@ -77,7 +77,7 @@ describe('credentials in a request', () => {
     expect(['p\n', 'pw\n\n', '\n', '\npw'].map(withoutLineFeed)).deep.equal(['p', 'pw\n', '\n', '\npw'])
   })
 
-  it('are one word after Bearer (RFC 6750, 2.1), and for jwt also after text without a dot', () => {
+  it('are one word after Bearer (RFC 6750, 2.1), and for jwt also after a word without a dot', () => {
     const cases: [value: string, isAtStart: boolean, isAfterText: boolean][] = [
       ['Bearer t', true, true],
       ['BEARER \t t', true, true],
@@ -126,7 +126,7 @@ describe('credentials in a request', () => {
     expect({ ...request.headers.toObject() }).deep.equal({ 'proxy-authorization': 'other' })
   })
 
-  it('are needed in a preflight whose method a plugin has changed, or has made', () => {
+  it('are required if a plugin has changed the method of a request to or from that of a preflight', () => {
     const isExempt = (sent: string, method: string) =>
       staysPreflight(requestWith([], { method }, { method: sent }))
     expect([
@@ -136,13 +136,13 @@ describe('credentials in a request', () => {
     ]).deep.equal([true, false, false])
   })
 
-  it('are asked for with the realm as a quoted string (RFC 9110, 11.2)', () => {
+  it('are requested with the realm as a quoted string (RFC 9110, 11.2)', () => {
     expect(challengeHeader('Key', 'a"\\', 'b="c"')).deep.equal({
       'WWW-Authenticate': 'Key realm="a\\"\\\\", b="c"',
     })
   })
 
-  it('have digests that differ by text and by thread', () => {
+  it('have digests that differ by value and by thread', () => {
     const [one, other] = [new KeyedDigest(systemRandom), new KeyedDigest(systemRandom)]
     const digests = [one.of('a'), one.of('b'), other.of('a'), one.of('a')]
     expect(digests.map((digest) => digests.indexOf(digest))).deep.equal([0, 1, 2, 0])
@@ -171,7 +171,7 @@ describe('the identity of a caller', () => {
     expect(findConsumer(catalog.view(), id)).include({ id })
   })
 
-  it("is that of a credential's owner, among the consumers of its own model", () => {
+  it("is that of a credential's owner, among the consumers of the same kind (Kong 3 or Kong 0.8)", () => {
     const catalog = new ScriptedCatalog(new Router())
     catalog.put('gateway_consumers', { id, username: 'of routes', custom_id: '7' })
     catalog.put('consumers', { id, username: 'of APIs' })
@@ -221,7 +221,7 @@ describe('the identity of a caller', () => {
     ])
   })
 
-  it('includes only claims that the token has itself', () => {
+  it("includes only claims that are the token's own properties", () => {
     const config = {
       upstream_headers_claims: ['constructor', 'ok', 'list'],
       upstream_headers_names: ['A', 'B', 'C'],

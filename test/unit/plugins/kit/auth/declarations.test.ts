@@ -1,4 +1,4 @@
-// What the plugins that guard routes declare to the rest of the gateway.
+// The declarations that the security plugins for routes make to the rest of the gateway.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../../src/base/json.ts'
 import { declaredRole } from '../../../../../src/model/plugin-traits.ts'
@@ -12,7 +12,7 @@ const refusing = ['acl', 'ip-restriction', 'standard-webhooks']
 const guards = [...identifying, ...refusing]
 const pluginNamed = (name: string) => gatewayPlugins.find((plugin) => plugin.name === name) as ShippedPlugin
 
-describe('the plugins that guard routes', () => {
+describe('the security plugins for routes', () => {
   it('show a read-only user all settings and credentials except their secrets @slow', () => {
     const tables = guards
       .flatMap((name) => pluginNamed(name).gatewayEntities ?? [])
@@ -35,7 +35,7 @@ describe('the plugins that guard routes', () => {
     ])
   })
 
-  it('count as able to admit callers, unless they only refuse', () => {
+  it('count as able to admit callers, unless they only reject', () => {
     const roleOf = (name: string, config: JsonObject) => declaredRole(pluginNamed(name)[traitsKey], config)
     for (const name of refusing) expect(roleOf(name, {}), name).equal('refuses')
     for (const name of identifying)
@@ -59,7 +59,7 @@ describe('the plugins that guard routes', () => {
     expect(pluginNamed('standard-webhooks').precedesModel?.({}, true)).equal(true)
   })
 
-  it('list the places of their credentials, which no AI provider may get', () => {
+  it('list the locations of their credentials, which no AI provider may get', () => {
     const cases: [name: string, config: JsonObject, places: string[]][] = [
       ['jwt', { header_names: ['a'], uri_param_names: ['b'] }, ['a', 'b', 'cookie']],
       ['jwt', { header_names: null, uri_param_names: null }, ['cookie']],
@@ -75,7 +75,7 @@ describe('the plugins that guard routes', () => {
   const authorities = { ca_certificates: ['00000000-0000-4000-8000-000000000001'] }
   const service = { uri: 'http://auth.test' }
 
-  it("have Kong's defaults for a directory and for certificates", async () => {
+  it("have Kong's defaults for LDAP and for certificates", async () => {
     expect(await route.complete('ldap-auth', directory)).include({
       ldap_port: 389,
       ldaps: false,

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { gatewayPlugins } from '../../../../../src/plugins/shipped/plugins.ts'
 
 describe('a plugin that authenticates callers', () => {
-  it('has a group, a purpose and existing usual fields for the Admin UI', () => {
+  it('has a group, a purpose and valid common fields for the Admin UI', () => {
     const plugins = gatewayPlugins.filter(({ authenticates, name }) => authenticates || name === 'session')
     expect(plugins).not.empty
     for (const { name, about, schema } of plugins) {

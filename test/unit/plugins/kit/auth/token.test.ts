@@ -31,7 +31,7 @@ describe('JSON Web Tokens', () => {
     }
   })
 
-  it('are rejected with another algorithm than the allowed ones, or a critical extension', () => {
+  it('are rejected with an algorithm that is not allowed, or a critical extension', () => {
     for (const alg of ['none', 'HS384', 'hs256', 'constructor', ['HS256'], null])
       expectBad(withHeader({ alg }), 'invalid alg')
     expectBad(withHeader({ crit: ['b64'] }), 'crit')
@@ -124,7 +124,7 @@ describe('JSON Web Tokens', () => {
   }
 
   for (const alg of algorithmNames)
-    it(`are exchanged with jose in both directions with ${alg}`, async () => {
+    it(`interoperate with the jose library in both directions with ${alg}`, async () => {
       const key = keyFor(alg)
       const isSecret = key.type === 'secret'
       const publicKey = isSecret ? key : createPublicKey(key)

@@ -36,16 +36,16 @@ describe('the HTTP client of plugins, on a reused connection', () => {
   })
 
   for (const call of [{}, { method: 'POST', isRepeatable: true }])
-    it(`repeats ${JSON.stringify(call)} once after a reset, on a new connection`, async () => {
+    it(`retries ${JSON.stringify(call)} once after a reset, on a new connection`, async () => {
       expect([await send(call), requests]).deep.equal([200, 2])
     })
 
   for (const call of [{ method: 'POST' }, { isRepeatable: false }])
-    it(`does not repeat ${JSON.stringify(call)} after a reset`, async () => {
+    it(`does not retry ${JSON.stringify(call)} after a reset`, async () => {
       expect([await send(call), requests]).deep.equal(['socket hang up', 1])
     })
 
-  it('takes a complete response although stray bytes follow it', async () => {
+  it('accepts a complete response although stray bytes follow it', async () => {
     onReuse = (socket) => socket.write('HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok')
     expect([await send({ method: 'HEAD' }), requests]).deep.equal([200, 1])
   })
@@ -60,7 +60,7 @@ describe('the HTTP client of plugins, on a reused connection', () => {
     expect(seen).include({ 'content-length': '2', 'x-name': 'é' })
   })
 
-  it('does not repeat a call that `close` has ended', async () => {
+  it('does not retry a call that `close` has ended', async () => {
     onReuse = () => client.close()
     expect([await send(), requests]).deep.equal(['socket hang up', 1])
   })

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { sharedLookup } from '../../../../../src/plugins/kit/http/shared-lookup.ts'
 
-describe('the lookups of plugins', () => {
-  it('ask the system once for a name while its answer is missing', () => {
+describe('the DNS lookups of plugins', () => {
+  it('query the system resolver only once for a name while its result is pending', () => {
     const asked: (() => void)[] = []
     const found: unknown[] = []
     const lookup = sharedLookup((name, _options, done) => asked.push(() => done(null, `address of ${name}`)))

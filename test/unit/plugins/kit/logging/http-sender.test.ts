@@ -11,7 +11,7 @@ import { ManualClock } from '../../../../support/base/manual-clock.ts'
 import { collect } from '../../../../support/proxy/gateway.ts'
 import { until } from '../../../../support/wait.ts'
 
-describe('a receiver that asks for a pause', () => {
+describe('a log receiver that asks for a pause', () => {
   const pauses = [
     [429, '30', 30_000],
     [503, 'Thu, 01 Jan 1970 00:00:20 GMT', 20_000],
@@ -57,8 +57,8 @@ describe('a receiver that asks for a pause', () => {
     })
 })
 
-describe('a receiver that resets a reused connection', () => {
-  it('has the whole time limit for the repetition', async () => {
+describe('a log receiver that resets a reused connection', () => {
+  it('gets the full time limit for the retry', async () => {
     const receiver = await new Upstream().start()
     const clock = new ManualClock()
     const options = { endpoint: receiver.url, method: 'POST', headers: ['Host', 'test'], clock }

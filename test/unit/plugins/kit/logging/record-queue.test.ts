@@ -1,5 +1,4 @@
-// The queue in front of a receiver, with a receiver that does what the test says and a clock that the test
-// moves.
+// The queue of log records in front of a receiver, with a scripted receiver and a manual clock.
 
 import { expect } from 'chai'
 import type { LogFields } from '../../../../../src/base/logs/logger.ts'
@@ -27,8 +26,8 @@ interface ScriptedOptions {
   readonly policy?: QueuePolicy
 }
 
-/** Keeps what it is given until the test says how it went. */
-class ScriptedCarrier implements RecordSender {
+/** A sender whose sends stay pending until the test completes them. */
+class ScriptedSender implements RecordSender {
   readonly receiver = { receiver: 'collector:514' }
   readonly concurrency: number
   readonly recordsPerSend: number
@@ -65,7 +64,7 @@ class ScriptedCarrier implements RecordSender {
     return this.#open.length
   }
 
-  /** Ends the oldest carriage: well, or with `error`. */
+  /** Completes the oldest pending send, successfully or with `error`. */
   async settle(error?: Error): Promise<void> {
     const oldest = this.#open.shift()
     if (error) oldest?.reject(error)
@@ -74,7 +73,7 @@ class ScriptedCarrier implements RecordSender {
   }
 }
 
-/** Lets all that was resolved go on. */
+/** Waits until all callbacks of resolved promises have run. */
 async function settled(): Promise<void> {
   for (let i = 0; i < 10; i++) await undefined
 }
@@ -82,7 +81,7 @@ async function settled(): Promise<void> {
 describe('RecordQueue', () => {
   let clock: ManualClock
   let lines: { sentence: string; fields: LogFields }[]
-  let carrier: ScriptedCarrier
+  let carrier: ScriptedSender
   let queue: RecordQueue
   let pluginCounters: PluginCounters
 
@@ -91,7 +90,7 @@ describe('RecordQueue', () => {
   function start(options: ScriptedOptions = {}, memory?: Memory): void {
     clock = new ManualClock()
     lines = []
-    carrier = new ScriptedCarrier(options)
+    carrier = new ScriptedSender(options)
     pluginCounters = new PluginCounters()
     queue = new RecordQueue(carrier, {
       clock,
@@ -110,7 +109,7 @@ describe('RecordQueue', () => {
   const away = new NotSent(new Error('refused'))
   const broken = new Error('broken')
   const dropped = () => lines.map(({ fields }) => fields.dropped).filter((count) => count !== undefined)
-  /** The longest that a receiver is left alone. */
+  /** The longest pause between two retries. */
   const rest = () => clock.advance(5000)
 
   for (const charsKept of [undefined, 20 * 2 ** 20])
@@ -283,7 +282,7 @@ describe('RecordQueue', () => {
       return clock.now() - from
     }
 
-    it('makes room for new records by dropping the oldest, and names the setting', async () => {
+    it('makes space for new records by dropping the oldest, and logs the name of the setting', async () => {
       start({ policy: { ...policy, recordsMax: 3 } })
       append('a', 'b', 'c', 'd', 'e')
       for (let i = 0; i < 4; i++) await carrier.settle()
@@ -292,7 +291,7 @@ describe('RecordQueue', () => {
       expect(lines[0]?.fields.error).match(/^the queue is full: see queue.max_entries/)
     })
 
-    it('bounds the text in the same way, which includes records being sent', async () => {
+    it('also drops the oldest records at the byte limit, which includes records being sent', async () => {
       start({ policy, charsKept: 5 })
       append('aa', 'bb', 'cc', 'dddddd')
       for (let i = 0; i < 2; i++) await carrier.settle()
@@ -315,7 +314,7 @@ describe('RecordQueue', () => {
       expect(carrier.carried[1]).deep.equal(['d'])
     })
 
-    it('repeats a batch after every kind of failure, before the records behind it', async () => {
+    it('retries a batch after every kind of failure, before the records behind it', async () => {
       start({ recordsAtOnce: 2, policy: { ...policy, batch: 2 } })
       append('a', 'b', 'c', 'd')
       for (const error of [away, broken, new Rejected('503')]) {
@@ -327,7 +326,7 @@ describe('RecordQueue', () => {
       expect(dropped()).deep.equal([])
     })
 
-    it('gives a batch up after the configured time, and tries the next one as long', async () => {
+    it('gives a batch up after the configured time, and tries the next one for the same time', async () => {
       start({ policy })
       append('a', 'b')
       expect(await failUntilDropped(broken)).within(60_000, 61_000)
@@ -336,7 +335,7 @@ describe('RecordQueue', () => {
       expect(carrier.carried.at(-1)).deep.equal(['b'])
     })
 
-    it('tries a batch once if no time is left for repetitions', async () => {
+    it('tries a batch once if no time is left for retries', async () => {
       start({ policy: { ...policy, retryMs: -1000 } })
       append('a', 'b')
       await carrier.settle(broken)
@@ -344,7 +343,7 @@ describe('RecordQueue', () => {
       expect(carrier.carried).deep.equal([['a'], ['b']])
     })
 
-    it('sends what it has when it closes, repeats that for a second, and drops the rest', async () => {
+    it('sends what it has when it closes, retries that for a second, and drops the rest', async () => {
       start({ recordsAtOnce: 5, policy: { ...policy, batch: 5, gatherMs: 3_600_000 } })
       append('a', 'b')
       const closed = queue.close()

@@ -38,7 +38,7 @@ describe('the host of a log receiver or directory', () => {
 })
 
 describe('sendRecords', () => {
-  it('keeps the new secret when a request ends that began with the former one', async () => {
+  it('keeps the new secret when a request ends that began with the previous one', async () => {
     const host = { clock: systemClock, random: systemRandom, logger: silentLogger } as PluginHost
     const tokens: unknown[] = []
     const phases = sendRecords(

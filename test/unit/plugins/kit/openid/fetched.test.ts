@@ -43,7 +43,7 @@ describe('a fetched document of an issuer', () => {
     expect([await get(), await get(3)]).deep.equal([2, 3])
   })
 
-  it('is fetched again if a fetch that was under way lacks what the caller needs', async () => {
+  it('is fetched again if a fetch that was in progress lacks what the caller needs', async () => {
     expect(await Promise.all([get(), get(2)])).deep.equal([1, 2])
   })
 
@@ -65,7 +65,7 @@ describe('a fetched document of an issuer', () => {
     expect(await get()).equal(2)
   })
 
-  it('serves the callers that it fits while the issuer is away', async () => {
+  it('is still served to the callers for which it suffices while the issuer is unreachable', async () => {
     await get()
     isUnreachable = true
     expect([await get(2), await get(1)]).deep.equal(['away', 1])

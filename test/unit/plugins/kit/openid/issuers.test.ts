@@ -65,7 +65,7 @@ describe('calls to an OpenID issuer', () => {
     const hasSigned = (token = issuer.sign(), changes: Changes = {}) =>
       issuers.hasSigned(settingsOf(changes), issuers.read(token) as Token)
 
-    it('ignore a final slash in its name, and take any name from a document that is given by URL', async () => {
+    it('ignore a final slash in its name, and accept any issuer name from a document that is given by URL', async () => {
       issuer.published = { issuer: `${issuer.url}/` }
       for (const url of [issuer.url, `${issuer.url}/`])
         expect(await issuers.metadata(settingsOf({ issuer: url }))).include(issuer.published)
@@ -79,7 +79,7 @@ describe('calls to an OpenID issuer', () => {
       ])
     })
 
-    it('report another name of the issuer with a remedy that the configuration has', async () => {
+    it('report a mismatched issuer name, and suggest a configuration field that fixes it', async () => {
       issuer.published = { issuer: 'https://public.test' }
       expect(await failureOf(hasSigned())).include(
         `set issuer to ${issuer.url}/.well-known/openid-configuration`,
@@ -113,7 +113,7 @@ describe('calls to an OpenID issuer', () => {
       }
     })
 
-    it('take keys over HTTPS from an issuer on plain HTTP', async () => {
+    it('accept keys over HTTPS from an issuer on plain HTTP', async () => {
       const document = {
         issuer: issuer.url,
         jwks_uri: 'https://id.test/keys',
@@ -163,7 +163,7 @@ describe('calls to an OpenID issuer', () => {
       expect(await hasSigned(undefined, { issuers_allowed: [] })).equal(true)
     })
 
-    it('take two ID tokens for one user only if both can be read', () => {
+    it('treat two ID tokens as the same user only if both can be read', () => {
       const token = issuer.sign()
       const pairs = [
         [token, token],
@@ -194,7 +194,7 @@ describe('calls to an OpenID issuer', () => {
     expect(await signInWith({ authorization_endpoint: `${plain}/own` })).equal('none')
   })
 
-  it("count towards the worker's limit only if they serve one client", async () => {
+  it("count towards the worker's call limit only if they are made for a single client request", async () => {
     issuers.stop()
     const calls = { run: () => Promise.reject(new TooManyCalls()) }
     issuers = new Issuers({ ...host.forPlugins, calls } as never)
@@ -212,7 +212,7 @@ describe('calls to an OpenID issuer', () => {
       return client.redeem(attempt, callback, new URL(target, callback).search)
     }
 
-    it('ask for scopes, audience and further parameters, which cannot replace those of the protocol', async () => {
+    it('request scopes, audience and further parameters, which cannot replace those of the protocol', async () => {
       const askedWith = async (changes: Changes) =>
         Object.fromEntries(new URL(await clientOf(changes).signInUrl(attempt, callback)).searchParams)
       const asked = await askedWith({
@@ -258,7 +258,7 @@ describe('calls to an OpenID issuer', () => {
       expect(issuer.forms.own).deep.equal({ token: 't', token_type_hint: 'access_token' })
     })
 
-    it('tell a refusal from an outage by status and body', async () => {
+    it('distinguish a rejection from an outage by status and body', async () => {
       const cases: [status: number, body: JsonObject | string, failure: RegExp][] = [
         [
           400,
@@ -277,7 +277,7 @@ describe('calls to an OpenID issuer', () => {
       }
     })
 
-    it('report the OAuth error of a refusal that has a challenge', async () => {
+    it('report the OAuth error of a rejection that has a challenge', async () => {
       issuer.intercept = ({ url }, response) => {
         if (!url?.endsWith('/token')) return false
         response.writeHead(401, {
@@ -309,7 +309,7 @@ describe('calls to an OpenID issuer', () => {
       expect((await signIn()).claims).not.have.property('role')
     })
 
-    it('refuse an ID token that is signed with a shared secret', async () => {
+    it('reject an ID token that is signed with a shared secret', async () => {
       issuer.published = { id_token_signing_alg_values_supported: ['HS256'] }
       const claims = {
         iss: issuer.url,
@@ -323,7 +323,7 @@ describe('calls to an OpenID issuer', () => {
       expect(await failureOf(signIn())).match(/^refused: .*configure the issuer to use RS256/)
     })
 
-    it("allow for an issuer's clock that is 30 seconds ahead, or as far as leeway", async () => {
+    it("allow for an issuer's clock that is 30 seconds ahead, or as far ahead as leeway allows", async () => {
       const ahead = (seconds: number) => ({ nbf: Math.floor(Date.now() / 1000) + seconds })
       expect(await failureOf(signIn(ahead(25)))).equal('none')
       expect(await failureOf(signIn(ahead(900)))).match(/^refused/)
@@ -344,7 +344,7 @@ describe('calls to an OpenID issuer', () => {
       expect(renewed.claims).include({ sub: 'ann', name: 'New', mail: 'm', scope: 'openid mail' })
     })
 
-    it("refuse a refresh that returns another user's ID token, or a forged one", async () => {
+    it("reject a refresh that returns another user's ID token, or a forged one", async () => {
       const cases = [
         [issuer.sign({ sub: 'bob' }), /^refused: .*different user/],
         [issuer.sign({}, signingKey('first')), /^refused: .*name or signature/],
@@ -367,7 +367,7 @@ describe('calls to an OpenID issuer', () => {
         expect(userInfo).include({ name: 'New' })
     })
 
-    it('sign in without user info only if it is optional and the issuer refuses it', async () => {
+    it('sign in without user info only if it is optional and the issuer rejects the request for it', async () => {
       const failures = []
       for (const status of [404, 503])
         for (const optional of [{}, { isUserInfoOptional: true } as const]) {
@@ -377,7 +377,7 @@ describe('calls to an OpenID issuer', () => {
       expect(failures).deep.equal(['refused', 'none', 'away', 'away'])
     })
 
-    it('miss no claims if the issuer has no endpoint for user info', async () => {
+    it('report no missing claims if the issuer has no endpoint for user info', async () => {
       issuer.published = { userinfo_endpoint: null }
       expect(await signIn({}, { search_user_info: true })).include({
         hasAllClaims: true,
@@ -385,7 +385,7 @@ describe('calls to an OpenID issuer', () => {
       })
     })
 
-    it('end a grant with its ID token only if the service gets that token and a refresh can renew it', async () => {
+    it('expire a grant together with its ID token only if the service gets that token and a refresh can renew it', async () => {
       const short = { iat: 3_999_999_900 }
       const passesIdToken = { upstream_id_token_header: 'X-Id' }
       expect((await signIn(short)).lifeSeconds).equal(300)

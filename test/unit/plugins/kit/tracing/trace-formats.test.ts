@@ -16,7 +16,7 @@ function read(format: ReaderName, headers: Readonly<Record<string, string>>) {
 
 describe('trace headers', () => {
   for (const format of formatNames)
-    it(`of ${format} are read as they were written`, () => {
+    it(`in the format ${format} are read as they were written`, () => {
       for (const isSampled of [true, false]) {
         const headers = new Headers()
         writers[format](headers, { id, requestSpanId: '1'.repeat(16), upstreamSpanId: span, isSampled })

@@ -29,7 +29,7 @@ describe('configurations of one plugin', () => {
     }
   })
 
-  it('do not apply to other routes and services, nor to requests without', () => {
+  it('do not apply to other routes and services, nor to requests without a route or service', () => {
     const globals = rows.filter((row) => !row.route && !row.service)
     expect(selectPlugins(rows, { id: 'x' }, { ...service, id: 'y' })).deep.equal([rows[4]])
     expect(selectPlugins(globals, null, null)).deep.equal([rows[4]])

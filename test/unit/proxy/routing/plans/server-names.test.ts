@@ -22,7 +22,7 @@ describe('ServerNames', () => {
     expect(names.find('a.b.test')).equal(undefined)
   })
 
-  it('keeps a row if another one goes whose name differs by case alone', () => {
+  it('keeps a row if another row is deleted whose name differs only in case', () => {
     const names = new ServerNames()
     names.insert({ id: '1', name: 'A.test' })
     names.insert({ id: '2', name: 'a.test' })

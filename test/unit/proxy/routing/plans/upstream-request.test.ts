@@ -45,7 +45,7 @@ describe('upstreamPath', () => {
     expect(paths).deep.equal(['/', '/s', '/s/'])
   })
 
-  it('does not leave the path of the service by dots behind the prefix', () => {
+  it('does not escape the path of the service through dot segments after the prefix', () => {
     const paths = ['/r../x', '/r./x', '/r..', '/r..x'].map(
       (uri) => forwarded({ paths: ['/r'] }, uri, '/s')?.path,
     )
@@ -56,20 +56,20 @@ describe('upstreamPath', () => {
     expect(forwarded({ hosts: ['s.test'] }, '/%C3%A9%20%5C%2F"[;]')?.path).equal('/%C3%A9%20%5C%2F%22[;]')
   })
 
-  it('tells the prefix that was cut off, in bytes of UTF-8 and without line ends', () => {
+  it('reports the prefix that was stripped, in bytes of UTF-8 and without line ends', () => {
     expect(forwarded({ paths: ['/é b'] }, '/%C3%A9%20b/x')).deep.equal({ path: '/x', prefix: '/\xc3\xa9 b' })
     expect(forwarded({ paths: ['~/[^x]+'] }, '/a%0D%0AHost:b/x')?.prefix).equal('/a%0D%0AHost:b/')
     expect(forwarded({ paths: ['/'] }, '/x')?.prefix).equal(undefined)
     expect(forwarded({ paths: ['/x'], strip_path: false }, '/x')?.prefix).equal(undefined)
   })
 
-  it('cuts nothing off for gRPC', () => {
+  it('strips nothing for gRPC', () => {
     expect(forwarded({ protocols: ['grpc'], paths: ['/a.B'] }, '/a.B/C')?.path).equal('/a.B/C')
   })
 })
 
 describe('upstreamHost', () => {
-  it('is that of the client with preserve_host, else that of the service', () => {
+  it("is the client's Host with preserve_host, else that of the service", () => {
     const route = makeRoute('1', { preserve_host: true })
     expect(upstreamHost(route, 'S.test:77', 'u.test')).equal('S.test:77')
     expect(upstreamHost(route, undefined, 'u.test')).equal('u.test')
@@ -78,7 +78,7 @@ describe('upstreamHost', () => {
 })
 
 describe('serviceUpstream', () => {
-  it('names the port unless it is that of the scheme', () => {
+  it('includes the port unless it is the default of the scheme', () => {
     const services = [
       { protocol: 'http', port: 8080 },
       { protocol: 'grpc', port: 80 },
@@ -90,7 +90,7 @@ describe('serviceUpstream', () => {
     expect(names).deep.equal(['u.test:8080', 'u.test', 'u.test'])
   })
 
-  it('takes numbers as texts from the changes of a plugin, and null for the default', () => {
+  it('accepts numbers as strings from the changes of a plugin, and null for the default', () => {
     const service = { id: 's', protocol: 'http', host: 'u.test', port: 8080, retries: 1 } as ServiceRow
     const changed = changedService(service, { port: '80', read_timeout: '250', retries: null })
     const upstream = serviceUpstream(changed, null)

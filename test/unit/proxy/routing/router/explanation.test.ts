@@ -10,7 +10,7 @@ function explain(routes: readonly Omit<Route, 'id'>[], options?: ExplanationOpti
 }
 
 describe('Explanation', () => {
-  it('tells by what other matching routes lost', () => {
+  it('reports why other matching routes lost', () => {
     const headers = { v: ['1'] }
     const cases: [winner: Omit<Route, 'id'>, loser: Omit<Route, 'id'>, lostBy: string][] = [
       [{ hosts: ['s.*'], paths: ['/'], methods: ['GET'], headers }, { hosts: ['s.test'] }, 'four-attributes'],
@@ -29,7 +29,7 @@ describe('Explanation', () => {
     expect(explain([{ paths: ['/s'] }, { paths: ['/s'] }]).losers[0]?.lostBy).equal('id')
   })
 
-  it('lists routes that a single thing keeps from matching', () => {
+  it('lists routes that a single condition keeps from matching', () => {
     const { winner, nearMisses } = explain(
       [
         { methods: ['POST'], paths: ['/shop'] },
@@ -53,7 +53,7 @@ describe('Explanation', () => {
     })
   })
 
-  it('leaves out routes that have little to do with a request that another one takes', () => {
+  it('leaves out routes that have little to do with a request that another route matches', () => {
     const headers = { w: ['1'] }
     const { nearMisses } = explain([
       { hosts: ['s.test'], paths: ['/shop'] },
@@ -77,12 +77,12 @@ describe('Explanation', () => {
     expect(nearMisses.map(({ route }) => route.methods)).deep.equal([['POST']])
   })
 
-  it('names routes that are not more exact than the match of Kong 0.8', () => {
+  it('lists routes that are not more specific than the match of Kong 0.8', () => {
     const { nearMisses } = explain([{ paths: ['~/shop'] }], { kong08: { host: 0, pathLength: 2 } })
     expect(nearMisses.map(({ unmet }) => unmet)).deep.equal(['exactness'])
   })
 
-  it('keeps those of the highest priority', () => {
+  it('keeps the routes with the highest priority if its list is limited', () => {
     const paths = ['/s', '/', '/shop', '/sho', '/sh'].map((path) => ({ paths: [path] }))
     const { winner, losers } = explain(paths, { listMax: 2 })
     expect([winner, ...losers.map(({ route }) => route)].map((route) => route?.paths?.[0])).deep.equal([

@@ -104,7 +104,7 @@ describe('RouteIndex', () => {
       })
   })
 
-  it('finds a host by its name, without regard to the port, unless the route names one', () => {
+  it('finds a host by its name, without regard to the port, unless the route specifies one', () => {
     const routes = [makeRoute('1', { hosts: ['s.test:81'] }), makeRoute('2', { hosts: ['t.test'] })]
     const hostOf = (host: string) => match(routes, { host })?.host
     expect(hostOf('s.test:81')).equal('s.test:81')
@@ -130,7 +130,7 @@ describe('RouteIndex', () => {
     expect(match(routes, { headers: { city: Buffer.from('KÖLN').toString('latin1') } })).not.equal(null)
   })
 
-  it('compares a port in hosts with that of the listener when the request names none', () => {
+  it('compares a port in hosts with that of the listener when the request has none', () => {
     const routes = [makeRoute('1', { hosts: ['s.test:80'] })]
     expect(match(routes, { host: 's.test' })?.host).equal('s.test:80')
     expect(match(routes, { host: 's.test', serverName: '' })).equal(null)
@@ -160,18 +160,18 @@ describe('RouteIndex', () => {
     expect(['', 'two, 1', 'v1', 'xvx'].map(isMatch)).deep.equal([false, false, false, false])
   })
 
-  it('asks for the server name only of requests over TLS', () => {
+  it('checks the server name only of requests over TLS', () => {
     const routes = [makeRoute('1', { snis: ['s.test.'] })]
     const isMatch = (serverName: string | undefined) => match(routes, { serverName }) !== null
     expect([undefined, 's.test', 'x.test', ''].map(isMatch)).deep.equal([true, true, false, false])
   })
 
-  it('never matches a route for connections, nor one without any attribute', () => {
+  it('never matches a stream route, nor one without any attribute', () => {
     expect(match([makeRoute('1', { protocols: ['tls'], snis: ['s.test'] })])).equal(null)
     expect(match([makeRoute('1', { methods: [], hosts: [], headers: {} })])).equal(null)
   })
 
-  it('compiles no expression of a path or a header whose texts the request lacks', () => {
+  it('compiles no expression of a path or a header whose literal parts the request lacks', () => {
     const routes = Array.from({ length: 1000 }, (_, i) => [
       makeRoute(`${i + 1}`, { paths: [`~/users/\\d+/[a-z]+/Report${i}$`] }),
       makeRoute(`${i + 2001}`, { headers: { tenant: [`~*^[a-z]+-T${i}$`] } }),
@@ -189,11 +189,11 @@ describe('RouteIndex', () => {
     } finally {
       RE2JS.compile = compile
     }
-    // Others have the texts Report3 or -t4.
+    // The other routes require the literals Report3 or -t4.
     expect(compiled.length).within(1, 5)
   })
 
-  it('gives a route whose regular expression cannot run all requests that it could mean', () => {
+  it('gives a route whose regular expression cannot run all requests that it might match', () => {
     const open = makeRoute('2', { paths: ['/'] })
     for (const path of [
       '~/shop(?=/)',
@@ -211,7 +211,7 @@ describe('RouteIndex', () => {
     expect(match([dead, open], { headers: {} })?.route).equal(open)
   })
 
-  it('drops the plans of routes in every kind of list and table', () => {
+  it('drops the cached plans of routes in every kind of list and table', () => {
     const index = new RouteIndex({ limits: { listMax: 2, samePathMax: 2, mapMax: 2 } })
     const cases = ['a', 'b', 'c', 'd'].flatMap((name): [Fields, RequestText][] => [
       [{ hosts: [`${name}.test`] }, { host: `${name}.test` }],
@@ -247,7 +247,7 @@ describe('RouteIndex', () => {
     expect(index.match(requestOf({ uri: '/cart' }))).equal(null)
   })
 
-  it('lets only routes compete that are more exact than the match of Kong 0.8', () => {
+  it('lets only routes compete that are more specific than the match of Kong 0.8', () => {
     const index = new RouteIndex()
     const [regex, prefix] = [makeRoute('1', { paths: ['~/s\\w+'] }), makeRoute('2', { paths: ['/shop'] })]
     for (const route of [regex, prefix]) index.insert(route)

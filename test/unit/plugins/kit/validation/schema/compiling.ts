@@ -26,7 +26,7 @@ export function component(name: string): JsonObject {
 }
 
 /** Returns the location and the rule of the violation, or `valid`. */
-export function verdict(validate: Validator, value: Json): string {
+export function violationOf(validate: Validator, value: Json): string {
   const found = validate(value)
   return found ? `${found.location} ${found.rule}`.trim() : 'valid'
 }

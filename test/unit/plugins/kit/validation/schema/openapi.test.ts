@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { compile, compileBody, component, nest, verdict } from './compiling.ts'
+import { compile, compileBody, component, nest, violationOf } from './compiling.ts'
 
 describe('readOnly', () => {
   const id = { type: 'integer', readOnly: true }
@@ -17,15 +17,15 @@ describe('readOnly', () => {
   for (const [where, Body] of Object.entries(bodies)) {
     it(`does not require a property that is read-only ${where}`, () => {
       const validate = compileBody({ ...parts, Body })
-      expect(verdict(validate, { name: 'a' })).to.equal('valid')
-      expect(verdict(validate, {})).to.equal('must have the property "name"')
+      expect(violationOf(validate, { name: 'a' })).to.equal('valid')
+      expect(violationOf(validate, {})).to.equal('must have the property "name"')
     })
   }
 
   it('still requires the property where the same schema is used alone', () => {
     const properties = { a: bodies['in an allOf sibling'], b: component('NeedsId') }
     const validate = compileBody({ ...parts, Body: { properties } }, 'openapi31')
-    expect(verdict(validate, { a: { name: 'a' }, b: { name: 'b' } })).to.equal(
+    expect(violationOf(validate, { a: { name: 'a' }, b: { name: 'b' } })).to.equal(
       '/b must have the property "id"',
     )
   })
@@ -46,10 +46,10 @@ describe('discriminator', () => {
 
   it('selects by component name (cdimascio/express-openapi-validator#400, #458)', () => {
     const validate = compileBody({ Cat, Dog, Body: { oneOf, discriminator } })
-    expect(verdict(validate, { kind: 'Cat', lives: 9 })).to.equal('valid')
-    expect(verdict(validate, { kind: 'Cat' })).to.equal('must have the property "lives"')
-    expect(verdict(validate, { kind: 'constructor' })).to.equal('/kind must be one of the allowed values')
-    expect(verdict(validate, {})).to.equal('must have the property "kind"')
+    expect(violationOf(validate, { kind: 'Cat', lives: 9 })).to.equal('valid')
+    expect(violationOf(validate, { kind: 'Cat' })).to.equal('must have the property "lives"')
+    expect(violationOf(validate, { kind: 'constructor' })).to.equal('/kind must be one of the allowed values')
+    expect(violationOf(validate, {})).to.equal('must have the property "kind"')
   })
 
   it('selects by a mapping to references or names', () => {
@@ -59,21 +59,21 @@ describe('discriminator', () => {
       Dog,
       Body: { anyOf: oneOf, discriminator: { ...discriminator, mapping } },
     })
-    expect(verdict(validate, { kind: 'c', lives: 'x' })).to.equal('/lives must be an integer')
-    expect(verdict(validate, { kind: 'd', lives: 9, bark: 1 })).to.equal('/bark must be a string')
-    expect(verdict(validate, { kind: 'other' })).to.equal('valid')
+    expect(violationOf(validate, { kind: 'c', lives: 'x' })).to.equal('/lives must be an integer')
+    expect(violationOf(validate, { kind: 'd', lives: 9, bark: 1 })).to.equal('/bark must be a string')
+    expect(violationOf(validate, { kind: 'other' })).to.equal('valid')
   })
 
   it('selects by the values that the branches declare', () => {
     const tagged = { allOf: [Cat, { properties: { kind: { enum: ['cat'] } } }] }
     const validate = compileBody({ Cat: tagged, Dog, Body: { oneOf, discriminator } })
-    expect(verdict(validate, { kind: 'cat', lives: 9 })).to.equal('valid')
+    expect(violationOf(validate, { kind: 'cat', lives: 9 })).to.equal('valid')
   })
 
   it('tries all branches if one is inline', () => {
     const validate = compileBody({ Cat, Body: { oneOf: [component('Cat'), Dog], discriminator } })
-    expect(verdict(validate, { kind: 'any' })).to.equal('valid')
-    expect(verdict(validate, { kind: 'Cat', lives: 9 })).to.equal(
+    expect(violationOf(validate, { kind: 'any' })).to.equal('valid')
+    expect(violationOf(validate, { kind: 'Cat', lives: 9 })).to.equal(
       'must match only one of the schemas in oneOf',
     )
   })
@@ -84,15 +84,15 @@ describe('discriminator', () => {
       Dog: { allOf: [component('Body'), Dog] },
       Body: { oneOf, discriminator, properties: { friend: component('Body') } },
     })
-    expect(verdict(validate, { kind: 'Cat', lives: 9, friend: { kind: 'Dog' } })).to.equal('valid')
-    expect(verdict(validate, { kind: 'Dog', friend: { kind: 'Cat' } })).to.equal(
+    expect(violationOf(validate, { kind: 'Cat', lives: 9, friend: { kind: 'Dog' } })).to.equal('valid')
+    expect(violationOf(validate, { kind: 'Dog', friend: { kind: 'Cat' } })).to.equal(
       '/friend must have the property "lives"',
     )
   })
 
   it('has no effect on a parent without branches', () => {
     const validate = compileBody({ Pet: { discriminator }, Body: { allOf: [component('Pet'), Dog] } })
-    expect(verdict(validate, { kind: 'any' })).to.equal('valid')
+    expect(violationOf(validate, { kind: 'any' })).to.equal('valid')
   })
 
   it('checks a recursive oneOf in linear time', () => {

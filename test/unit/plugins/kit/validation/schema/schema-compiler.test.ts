@@ -6,7 +6,7 @@ import {
   SchemaCompiler,
 } from '../../../../../../src/plugins/kit/validation/schema/schema-compiler.ts'
 import { StepBudget } from '../../../../../../src/plugins/kit/validation/schema/step-budget.ts'
-import { compile, compileNow, nest, times, verdict } from './compiling.ts'
+import { compile, compileNow, nest, times, violationOf } from './compiling.ts'
 
 const dialects: Dialect[] = [
   'draft4',
@@ -46,7 +46,7 @@ describe('SchemaCompiler', () => {
     ]
     it("contains neither the client's text nor the values in the schema", () => {
       for (const [schema, value, expected] of cases)
-        expect(verdict(compile(schema), value)).to.equal(expected)
+        expect(violationOf(compile(schema), value)).to.equal(expected)
     })
 
     it('reports the violation of the only branch that the client can have meant', () => {
@@ -55,8 +55,8 @@ describe('SchemaCompiler', () => {
         properties: { kind: { const: kind }, n: { minimum: 1 } },
       })
       const validate = compile({ anyOf: [{ type: 'null' }, tagged('a'), tagged('b')] })
-      expect(verdict(validate, { kind: 'b', n: 0 })).to.equal('/n must be at least 1')
-      expect(verdict(validate, { n: 0 })).to.equal('must match one of the schemas in anyOf')
+      expect(violationOf(validate, { kind: 'b', n: 0 })).to.equal('/n must be at least 1')
+      expect(violationOf(validate, { n: 0 })).to.equal('must match one of the schemas in anyOf')
     })
   })
 
@@ -70,7 +70,7 @@ describe('SchemaCompiler', () => {
       }
       for (const dialect of dialects) {
         const validate = compile({ properties, definitions: { text: { type: 'string' } } }, dialect)
-        expect(verdict(validate, { a: null, b: null, c: null }), dialect).to.equal('/c must be a string')
+        expect(violationOf(validate, { a: null, b: null, c: null }), dialect).to.equal('/c must be a string')
       }
     })
 
@@ -82,7 +82,7 @@ describe('SchemaCompiler', () => {
 
     it('ignores `format`, the keywords of other drafts and those of ajv', () => {
       const schema = { format: 'email', const: 1, $dynamicRef: '#a', $async: true, check: 1, steps: 'x' }
-      expect(verdict(compile(schema, 'draft4'), 'x')).to.equal('valid')
+      expect(violationOf(compile(schema, 'draft4'), 'x')).to.equal('valid')
     })
 
     it('accepts both forms of an exclusive limit', () => {
@@ -104,7 +104,7 @@ describe('SchemaCompiler', () => {
       )
       const keywords = [[], [1], [1, 2, 3]].map((value) => validate(value, new StepBudget(99))?.keyword)
       expect(keywords).to.eql(['minItems', undefined, 'maxItems'])
-      expect(verdict(compile(schema, 'draft4'), [])).to.equal('valid')
+      expect(violationOf(compile(schema, 'draft4'), [])).to.equal('valid')
     })
   })
 
@@ -124,41 +124,43 @@ describe('SchemaCompiler', () => {
       for (const name of ['__proto__', 'constructor', 'toString']) {
         const properties = { [name]: { type: 'integer' } }
         const closed = compile({ properties, required: [name], additionalProperties: false })
-        expect(verdict(closed, { [name]: 1 })).to.equal('valid')
-        expect(verdict(closed, { [name]: 'x' })).to.equal(`/${name} must be an integer`)
-        expect(verdict(closed, {})).to.equal(`must have the property "${name}"`)
+        expect(violationOf(closed, { [name]: 1 })).to.equal('valid')
+        expect(violationOf(closed, { [name]: 'x' })).to.equal(`/${name} must be an integer`)
+        expect(violationOf(closed, {})).to.equal(`must have the property "${name}"`)
         expect(compile({ unevaluatedProperties: false })({ [name]: 1 })).not.to.equal(undefined)
-        expect(verdict(compile({ dependentRequired: { [name]: ['a'] } }), {})).to.equal('valid')
+        expect(violationOf(compile({ dependentRequired: { [name]: ['a'] } }), {})).to.equal('valid')
       }
     })
 
-    it('compares long values by their whole content', () => {
+    it('compares long values by their entire content', () => {
       const validate = compile({ uniqueItems: true })
       const long = 'x'.repeat(2000)
-      expect(verdict(validate, [`${long}\ud800`, `${long}\ud801`, ['a', 'b'], ['a,1:b']])).to.equal('valid')
+      expect(violationOf(validate, [`${long}\ud800`, `${long}\ud801`, ['a', 'b'], ['a,1:b']])).to.equal(
+        'valid',
+      )
       expect(
         validate([
           { a: long, b: 1 },
           { b: 1, a: long },
         ])?.keyword,
       ).to.equal('uniqueItems')
-      expect(verdict(compile({ enum: [long] }), long)).to.equal('valid')
+      expect(violationOf(compile({ enum: [long] }), long)).to.equal('valid')
     })
 
     it('checks more properties than fit into one generated function', () => {
       const properties = Object.fromEntries(times(3000, (i) => [`p${i}`, { type: 'string' }]))
-      expect(verdict(compile({ properties }), { p2999: 1 })).to.equal('/p2999 must be a string')
+      expect(violationOf(compile({ properties }), { p2999: 1 })).to.equal('/p2999 must be a string')
     })
   })
 
   describe('references', () => {
-    it('follows a reference to any place in the document, and inspects nothing else', () => {
+    it('follows a reference to any location in the document, and inspects nothing else', () => {
       const document = {
         paths: { '/a b': [{ type: 'string', $anchor: 'unused' }] },
         other: { $ref: 'remote.json' },
       }
       const validate = compile({ $ref: '#/paths/~1a%20b/0' }, 'openapi31', document)
-      expect(verdict(validate, 1)).to.equal('must be a string')
+      expect(violationOf(validate, 1)).to.equal('must be a string')
     })
 
     it('follows a reference relative to the $id of the root', () => {
@@ -168,7 +170,9 @@ describe('SchemaCompiler', () => {
 
     it('follows a long chain of references through properties', () => {
       const link = (i: number) => (i < 2000 ? { additionalProperties: { $ref: `#/chain/${i + 1}` } } : false)
-      expect(verdict(compile({ $ref: '#/chain/0', chain: times(2001, link) }), { a: {} })).to.equal('valid')
+      expect(violationOf(compile({ $ref: '#/chain/0', chain: times(2001, link) }), { a: {} })).to.equal(
+        'valid',
+      )
     })
 
     it('fails again for a schema that refers to one that failed', () => {
