@@ -1,5 +1,4 @@
-// Clients of the Admin API that take their time, or more than their share: what is bounded, over real
-// sockets.
+// Tests the Admin API's limits for slow or greedy clients, over real sockets.
 import type { Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
@@ -22,7 +21,7 @@ describe('Admin API with slow clients', () => {
 
   before(async () => {
     plain = await startAdmin(new MemoryStore())
-    // Long answers.
+    // This makes the responses large.
     for (let i = 0; i < 20; i++) {
       await plain.json('POST', '/apis', {
         request_host: `${i}.com`,
@@ -60,12 +59,12 @@ describe('Admin API with slow clients', () => {
 
   const head = () => `Host: 127.0.0.1:${port}\r\n`
   const get = async () => (await ask(port, '/apis', { headers: ['Host', `127.0.0.1:${port}`] })).status
-  /** A POST of so many bytes, with the first of them. */
+  /** Begins a POST with this Content-Length, and sends the start of its body. */
   const post = (bytes: number) =>
     `POST /apis HTTP/1.1\r\n${head()}Content-Type: application/json\r\nContent-Length: ${bytes}\r\n` +
     'Expect: 100-continue\r\n\r\n{'
   const inHand = ({ received }: { received: string }) => received.startsWith('HTTP/1.1 100')
-  /** Why clients were cut. */
+  /** The logged reasons for which clients were disconnected. */
   const reasons = () =>
     lines
       .filter(({ sentence }) => sentence === 'Admin API client disconnected')
@@ -84,13 +83,13 @@ describe('Admin API with slow clients', () => {
     expect(slowBody.received).to.match(/HTTP\/1.1 408 /)
   })
 
-  it('responds to a request that waited during a stall for longer than idle connections are kept @slow', async () => {
+  it('responds to a request that waited during an event loop stall longer than the idle timeout @slow', async () => {
     await start({ idleMs: 10 })
     const request = `GET /apis HTTP/1.1\r\n${head()}\r\n`
     const waiting = await client(request)
     await until(() => waiting.received.endsWith('}\n'))
     waiting.received = ''
-    // What follows timers is the next read: an immediate is followed by timers.
+    // After an immediate, the event loop runs the timers before it reads from sockets.
     await setImmediate()
     waiting.socket.write(request)
     // By default, node:http closes idle connections 1 s late.
@@ -103,7 +102,7 @@ describe('Admin API with slow clients', () => {
     await start({ download: { graceMs: 100, bytesPerSecond: 1000 } })
     const reader = await client()
     reader.socket.pause()
-    // More answers than the system holds for a reader that does not read.
+    // Requests more responses than the socket buffers hold for a client that does not read.
     for (let i = 0; i < 10; i++) {
       reader.socket.write(`GET /apis HTTP/1.1\r\n${head()}\r\n`.repeat(50))
     }
@@ -157,7 +156,7 @@ describe('Admin API with slow clients', () => {
     expect(garbage.received).to.match(/^HTTP\/1\.1 400 /)
   })
 
-  it('says that a URL with other characters than ASCII has to be percent-encoded', async () => {
+  it('reports that a URL with non-ASCII characters must be percent-encoded', async () => {
     await start({})
     for (const target of ['/consumers?username=café', '/consumers/café']) {
       const raw = await client(`GET ${target} HTTP/1.1\r\n${head()}\r\n`)
@@ -168,7 +167,7 @@ describe('Admin API with slow clients', () => {
     }
   })
 
-  it('refuses a new connection when every other one has an open request', async () => {
+  it('rejects a new connection when every other one has an open request', async () => {
     await start({ connectionsMax: 1 })
     const busy = await client(post(15))
     await until(() => inHand(busy))

@@ -35,7 +35,7 @@ const plugins = [keyAuth, vault]
 describe('/cluster/events', () => {
   let test: TestDatabase
   let running: EventNode
-  /** The head before a test has written anything. */
+  /** The head of the log (its newest position) before a test has written anything. */
   let base: number
   const clients: EventClient[] = []
 
@@ -132,7 +132,7 @@ describe('/cluster/events', () => {
       expect((await get()).body).not.to.have.property('pruned')
     })
 
-    it('refuses unknown and malformed event parameters with name and value @slow', async () => {
+    it('rejects unknown and malformed event parameters with their name and value @slow', async () => {
       await start()
       for (const [query, body] of [
         ['since=x', { since: 'since is not a whole number from 0: "x"' }],
@@ -385,7 +385,7 @@ describe('/cluster/events', () => {
       expect(head.headers.get('vary')).to.equal('Origin, Accept')
     })
 
-    it('refuses an event stream without a token', async () => {
+    it('rejects an event stream without a token', async () => {
       await start({ tokens: ['t'] })
       const statusFor = async (headers: Record<string, string>) =>
         (await listen('', { authorization: 'Bearer t', ...headers })).response.statusCode
@@ -396,7 +396,7 @@ describe('/cluster/events', () => {
       expect((await get()).status).to.equal(401)
     })
 
-    it('refuses event streams above the maximum until one has ended', async () => {
+    it('rejects event streams above the maximum until one has ended', async () => {
       const streams = new EventStreams(
         { clock: systemClock, logger: silentLogger },
         { ...streamLimits, streamsMax: 2 },
@@ -425,7 +425,7 @@ describe('/cluster/events', () => {
       const socket = connect(Number(new URL(admin().origin).port), '127.0.0.1').pause()
       await nextEvent(socket, 'connect')
       socket.write('GET /cluster/events HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n')
-      // More than the system keeps for a connection; a client that reads has no trouble with it.
+      // More than the socket buffers hold. A client that reads is not affected.
       await test.query('alter table consumers drop constraint consumers_username_key')
       const reader = await listen()
       for (let head = base; warned.length === 0; head += 4) {

@@ -41,7 +41,7 @@ describe('Admin API over HTTPS', () => {
     expect(elsewhere.code).to.equal('ERR_TLS_CERT_ALTNAME_INVALID')
   })
 
-  it('checks the token, Origin with its scheme, and Host unless the token is right', async () => {
+  it('checks the token, Origin with its scheme, and Host unless the token is valid', async () => {
     expect((await ask(port, '/apis', { headers: ['Host', host], tls: {} })).status).to.equal(401)
     expect((await get('/apis', ['Origin', `https://${host}`])).status).to.equal(200)
     expect((await get('/apis', ['Origin', `http://${host}`])).status).to.equal(403)
@@ -71,7 +71,7 @@ describe('Admin API over HTTPS', () => {
     socket.destroy()
   })
 
-  it('refuses TLS 1.1, and keeps serving after a client without TLS', async () => {
+  it('rejects TLS 1.1, and keeps serving after a client without TLS', async () => {
     const old = await connectTls(port, { maxVersion: 'TLSv1.1', minVersion: 'TLSv1.1' }).catch(
       (error) => error,
     )

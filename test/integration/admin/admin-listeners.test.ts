@@ -1,4 +1,4 @@
-// Which Admin APIs of a node listen, and how they name each other.
+// Which Admin APIs of a node listen, and how they refer to each other.
 
 import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import { connect as connectTls } from 'node:tls'
@@ -39,7 +39,7 @@ describe('Admin APIs of a node', () => {
     await resources.release()
   })
 
-  /** Returns the URLs of those that listen, by setting. */
+  /** Returns the URLs of the listening APIs, by setting. */
   async function start(
     changes: Pick<Partial<Config>, 'admin_listen' | 'derived'>,
   ): Promise<Record<string, string>> {
@@ -59,12 +59,12 @@ describe('Admin APIs of a node', () => {
     return urls
   }
 
-  it('do without the one whose default port another program has', async () => {
+  it('skip an API whose default port is in use by another program', async () => {
     expect(Object.keys(await start({ admin_listen: [taken] }))).to.deep.equal(['admin_api_listen'])
     expect(lines.join()).to.match(/^127\.0\.0\.1:\d+ is in use: no Admin API for services and routes/)
   })
 
-  it('fail if a port that the configuration names is taken', async () => {
+  it('fail to start if an explicitly configured port is in use', async () => {
     const named = { admin_listen: [taken], derived: [] }
     expect((await start(named).catch((error) => error)).code).to.equal('EADDRINUSE')
     const { config } = await loadConfig({ path: '/dev/null', env: {} })
@@ -72,7 +72,7 @@ describe('Admin APIs of a node', () => {
     expect(adminAddresses({ ...config, ...named })).to.have.keys('admin_api_listen', 'admin_listen')
   })
 
-  it('give other machines the first address of the page that they can reach', () => {
+  it('advertise to other machines the first Admin UI address that those can reach', () => {
     const listeners = {
       admin_listen: '0.0.0.0:8002',
       admin_listen_2: '[::]:8002',
@@ -83,7 +83,7 @@ describe('Admin APIs of a node', () => {
     expect(adminUiUrl({ admin_listen: '0.0.0.0:8002' }, '[fd00::1]:7946')).to.equal(null)
   })
 
-  it('never take a client behind the PROXY protocol for one on this machine', async () => {
+  it('never treat a client behind the PROXY protocol as local', async () => {
     const createApp = () =>
       new Koa().use((ctx) => void Object.assign(ctx, { body: ctx.req.socket.remoteAddress }))
     const peerFor = async (trustedIps: string[], header: string) => {
@@ -100,7 +100,7 @@ describe('Admin APIs of a node', () => {
     expect(await peerFor(['127.0.0.1'], 'PROXY UNKNOWN\r\n')).to.equal('0.0.0.0')
   })
 
-  it('do not wait at a stop for a client that begins no TLS handshake', async () => {
+  it('do not delay shutdown for a client that never begins its TLS handshake', async () => {
     const clock = new ManualClock()
     const logged: unknown[] = []
     const logger = captureLines((line) => logged.push(line))
@@ -118,7 +118,7 @@ describe('Admin APIs of a node', () => {
     expect(inspect(logged, { depth: 5 })).not.to.contain('ERR_TLS_HANDSHAKE_TIMEOUT')
   })
 
-  it('serve one model each, and the older one names the other @slow', async () => {
+  it('serve one entity model each, and the Kong 0.8 API refers to the Kong 3 API @slow', async () => {
     const urls = await start({ admin_listen: [anyPort] })
     const get = async (setting: string, path: string) =>
       (await fetch(urls[setting] + path)).json() as Promise<{ message?: string }>

@@ -52,7 +52,7 @@ describe('manual of the Admin API', () => {
     }
   })
 
-  it('adds the slash by a relative redirect, and sends no unchanged file again', async () => {
+  it('adds a trailing slash by a relative redirect, and does not resend an unchanged file', async () => {
     expect((await ask('/manual', { redirect: 'manual' })).headers.get('location')).to.equal('manual/')
     const { headers } = await ask('/manual/site.js', { method: 'HEAD' })
     expect(await statusOf('/manual/site.js', { 'if-none-match': headers.get('etag') })).to.equal(304)
@@ -63,7 +63,7 @@ describe('manual of the Admin API', () => {
     expect(headers.get('etag')).to.include(`"${headers.get('server')?.split('/')[1]}-`)
   })
 
-  it('answers 404 for all that is not one of its files', async () => {
+  it('responds with 404 to any path that is not one of its files', async () => {
     const outside = [
       '../page/page.js',
       '%2e%2e/page/page.js',
@@ -81,7 +81,7 @@ describe('manual of the Admin API', () => {
     for (const path of [...outside, ...missing]) expect(await statusOf(`/manual/${path}`), path).to.equal(404)
   })
 
-  it('leaves its path to a plugin that has it, behind the guard', async () => {
+  it('yields its path to a plugin that uses the same path, which then requires authentication', async () => {
     const declared = {
       method: 'get',
       path: '/manual/:name',
@@ -129,7 +129,7 @@ describe('files of the manual', () => {
     return `http://127.0.0.1:${(server.address() as AddressInfo).port}/manual/`
   }
 
-  it('reads a file only when it is asked for, and does not keep it', async () => {
+  it('reads a file only when it is requested, and does not cache it', async () => {
     const url = await serve()
     for (const text of ['written after the start', 'changed']) {
       await writeFile(file, text)
@@ -137,7 +137,7 @@ describe('files of the manual', () => {
     }
   })
 
-  it('closes the file of a pipelined request whose client leaves before its turn', async () => {
+  it('closes the file of a pipelined request whose client disconnects before the response begins', async () => {
     await writeFile(file, Buffer.alloc(2 ** 20))
     const closed = Promise.withResolvers<void>()
     const app = new Koa().use(async (ctx, next) => {
@@ -154,7 +154,7 @@ describe('files of the manual', () => {
     await closed.promise
   })
 
-  it('fails only the request if a file cannot be opened and its client has left', async () => {
+  it('fails only the request if a file cannot be opened and its client has disconnected', async () => {
     await writeFile(file, 'removed by a build')
     const outcome = Promise.withResolvers<unknown>()
     const app = new Koa().use((ctx, next) => {

@@ -1,4 +1,5 @@
-// What the Admin API asks of the node that runs it: its state, its cache, its datastore and who may come in.
+// Tests the Admin API endpoints that depend on the node: its state, its cache, its datastore and access
+// control.
 import { type IncomingMessage, request } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { expect } from 'chai'
@@ -104,7 +105,7 @@ describe('Admin API', () => {
       })
     })
 
-    it('leaves no rejection unhandled, which would stop the node, if the datastore is away', async () => {
+    it('leaves no rejection unhandled, which would stop the node, if the datastore is unreachable', async () => {
       const away = new DatastoreAway(new Error('refused'))
       await start({ countNodes: () => Promise.reject(away) })
       store.failure = away
@@ -220,7 +221,7 @@ describe('Admin API', () => {
   })
 
   describe('/cluster', () => {
-    it('removes all failed nodes only for status=failed, and names those that stay', async () => {
+    it('removes all failed nodes only for status=failed, and lists the nodes that remain', async () => {
       const removeFailed = async () => ({ silent: ['gone'], beating: ['apart'] })
       await start({ cluster: { ...emptyCluster, removeFailed } })
       expect((await admin.delete('/cluster/nodes')).status).to.equal(400)
@@ -245,7 +246,7 @@ describe('Admin API', () => {
         }
       }
       expect(told).to.deep.equal([name, name, 'gw-2', name, name, 'gw-2'])
-      // The datastore can't hold it, so nobody is asked.
+      // The datastore cannot store this name, so no query is sent.
       expect((await admin.delete('/cluster/nodes/%00')).status).to.equal(404)
       expect(told).to.have.length(6)
       expect((await admin.get('/cluster/nodes/gw-2')).status).to.equal(405)
@@ -260,7 +261,7 @@ describe('Admin API', () => {
         await admin.get('/apis'),
         await admin.json('POST', '/consumers', { username: 'a' }),
       ]
-      // Only a write is told what did not happen.
+      // Only the response to a write states that nothing was changed.
       expect(get.body.message).to.equal(post.body.message.replace('; nothing was changed', ''))
       return post
     }
@@ -278,7 +279,7 @@ describe('Admin API', () => {
       }
     })
 
-    it('responds with 503 and the reason while Postgres refuses the login', async () => {
+    it('responds with 503 and the reason while Postgres rejects the login', async () => {
       const { status, body } = await failing(new LoginRefused(new Error('secret')))
       expect(status).to.equal(503)
       expect(body.message).to.equal('The datastore refuses the login of this node; nothing was changed')
@@ -364,7 +365,7 @@ describe('Admin API', () => {
       for (const none of ['', 'a b', 'x'.repeat(129)]) expect(await idOf(none)).to.match(/^[0-9a-f-]{36}$/)
     })
 
-    it('waits for other nodes as long as X-Troop-Wait says, and writes nothing if its value is invalid', async () => {
+    it('waits for other nodes as long as X-Troop-Wait specifies, and writes nothing if its value is invalid', async () => {
       const waits: number[] = []
       await start({
         ackTimeoutMs: 700,
@@ -441,7 +442,7 @@ describe('Admin API', () => {
       }
     })
 
-    it('refuses pages of other origins, whatever the request', async () => {
+    it('rejects cross-origin requests, whatever the request', async () => {
       await start({ origins: ['https://admin.example.com'] })
       for (const origin of [
         'https://evil.com',
@@ -458,7 +459,7 @@ describe('Admin API', () => {
       }
     })
 
-    it('accepts pages of configured origins and its own', async () => {
+    it('accepts requests from configured origins and from its own origin', async () => {
       await start({ origins: ['https://admin.example.com'] })
       for (const origin of ['https://admin.example.com', admin.origin]) {
         for (const [method, status] of [
@@ -482,7 +483,7 @@ describe('Admin API', () => {
       }
     })
 
-    it('refuses a Host with the origin that admits it', async () => {
+    it('rejects an unknown Host, and reports the origin setting that would allow it', async () => {
       await start({})
       const sent = request(`${admin.origin}/apis`, { headers: { host: 'kong:8001' }, agent: false }).end()
       const [response] = (await nextEvent(sent, 'response')) as [IncomingMessage]
@@ -531,7 +532,7 @@ describe('Admin API', () => {
         expect((await add(token, 'x')).status, token).to.equal(401)
     })
 
-    it('needs one of the configured tokens', async () => {
+    it('requires one of the configured tokens', async () => {
       await start({ tokens: ['first', 'second'] })
       for (const authorization of ['Bearer first', 'bearer second']) {
         expect((await ask({ authorization })).statusCode).to.equal(200)

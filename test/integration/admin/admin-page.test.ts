@@ -1,4 +1,4 @@
-// How the page is served, and the help texts of its forms. test/clients has the page in a browser.
+// How the Admin UI page is served, and the help texts of its forms. test/clients has the page in a browser.
 import { hash } from 'node:crypto'
 import { get } from 'node:http'
 import { buffer } from 'node:stream/consumers'
@@ -12,7 +12,7 @@ import { type GatewayAdmin, startGatewayAdmin } from '../../support/admin/gatewa
 const browser = { accept: 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8' }
 const token = { authorization: 'Bearer secret' }
 
-describe('page of the Admin API', () => {
+describe('Admin UI page', () => {
   const plugins = pluginTypes([])
   let admin: GatewayAdmin
   before(async () => {
@@ -29,14 +29,14 @@ describe('page of the Admin API', () => {
       },
     )
 
-  it('goes to browsers without a token and under any name, while data needs one', async () => {
+  it('is served to browsers without a token and under any Host, while its data requires a token', async () => {
     const page = await ask('/', { ...browser, host: 'other.test' })
     expect([page.status, page.headers['content-type']]).to.deep.equal([200, 'text/html; charset=utf-8'])
     for (const path of ['/routes', '/cluster', '/cluster/changes', '/cluster/refusals', '/cluster/traffic'])
       expect((await ask(path, browser)).status, path).to.equal(401)
   })
 
-  it('does not go to other clients, even if they accept HTML', async () => {
+  it('is not served to clients other than browsers, even if they accept HTML', async () => {
     const java = 'text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2'
     for (const accept of ['*/*', 'application/json', java]) {
       const { headers, body } = await ask('/', { ...token, accept })
@@ -45,18 +45,18 @@ describe('page of the Admin API', () => {
     }
   })
 
-  it('has at most 150 kB compressed, and is not sent again while it is unchanged', async () => {
+  it('is at most 150 kB compressed, and is not sent again while it is unchanged', async () => {
     const { headers, body } = await ask('/', { ...browser, 'accept-encoding': 'gzip' })
     expect(body.length).to.be.below(150_000)
     expect(gunzipSync(body)).to.deep.equal((await ask('/', browser)).body)
     expect((await ask('/', { ...browser, 'if-none-match': String(headers.etag) })).status).to.equal(304)
   })
 
-  it('takes only the types of reports, and so has no zod', async () => {
+  it('imports only the types of reports, so its bundle does not contain zod', async () => {
     expect(String((await ask('/', browser)).body).includes('_zod')).to.equal(false)
   })
 
-  it('may run its own script and style alone', async () => {
+  it('has a content security policy that allows only its own script and style', async () => {
     const { headers, body } = await ask('/', browser)
     const policy = String(headers['content-security-policy']).split('; ')
     for (const element of ['script', 'style']) {
@@ -66,14 +66,14 @@ describe('page of the Admin API', () => {
     expect(policy).to.include.members(["default-src 'none'", "connect-src 'self'", "frame-ancestors 'none'"])
   })
 
-  it('is told which fields of a custom plugin are secret', () => {
+  it("receives the list of a custom plugin's secret fields", () => {
     const config = { token: { type: 'string', secret: true }, greeting: { type: 'string' } } as const
     const own = pluginTypes([definePlugin({ name: 'own', priority: 1, config, phases: {} })])
     const fields = own.find(({ name }) => name === 'own')?.fields.config?.fields
     expect([fields?.token?.encrypted, fields?.greeting?.encrypted]).to.deep.equal([true, undefined])
   })
 
-  it('gets the help of its forms with the schema documents, and OpenAPI has the same', async () => {
+  it('gets the help texts for its forms with the schema documents, and OpenAPI has the same texts', async () => {
     const read = async (path: string) => JSON.parse(String((await ask(path, token)).body))
     // biome-ignore lint/suspicious/noExplicitAny: a schema document
     const fieldOf = ({ fields }: any, name: string) => Object.assign({}, ...fields)[name]

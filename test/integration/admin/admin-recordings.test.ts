@@ -3,8 +3,8 @@ import { isSame, playRecordings } from '../../support/admin/admin-recordings.ts'
 import { requireContract } from '../../support/contract-folder.ts'
 
 /**
- * The records to which Troop responds differently, by the reason. docs/internals/kong-differences.md and the
- * manual describe them.
+ * The records to which Troop responds differently, grouped by reason. docs/internals/kong-differences.md and
+ * the manual describe them.
  */
 const differences: Readonly<Record<string, readonly string[]>> = {
   'Kong fails with 500, and Troop serves the request or says what is wrong with it': [

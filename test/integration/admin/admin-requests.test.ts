@@ -1,4 +1,4 @@
-// How requests come in and answers go out, whatever they are about; hostile ones above all.
+// Tests request parsing and response formats that all endpoints share, especially with hostile input.
 import { type IncomingMessage, request } from 'node:http'
 import { connect } from 'node:net'
 import { expect } from 'chai'
@@ -110,7 +110,7 @@ describe('admin requests', () => {
   })
 
   describe('request bodies', () => {
-    it('refuses a body without Content-Type before it checks anything else', async () => {
+    it('rejects a body without Content-Type before it checks anything else', async () => {
       for (const path of ['/apis', '/unknown', '/']) {
         for (const headers of [{}, { 'content-type': ' ' }] as Record<string, string>[]) {
           const reply = await admin.fetch('POST', path, { body: new Uint8Array(1), headers })
@@ -120,7 +120,7 @@ describe('admin requests', () => {
       }
     })
 
-    it('refuses malformed JSON [contract 8]', async () => {
+    it('rejects malformed JSON [contract 8]', async () => {
       const broken = ['{"name":"a","request_host":"a.com"', ' ', '{"a":1}}', "{'a':1}", '\ufeff\ufeff{}']
       for (const text of [...broken, new Uint8Array([123, 34, 255, 34, 58, 49, 125])]) {
         const reply = await post('/apis', text)
@@ -129,7 +129,7 @@ describe('admin requests', () => {
       }
     })
 
-    it('refuses a JSON body that is not an object', async () => {
+    it('rejects a JSON body that is not an object', async () => {
       for (const text of ['null', '1', '"a"', 'true', '[]', '[{"name":"a"}]']) {
         const reply = await post('/apis', text)
         expect(reply.status, text).to.equal(400)
@@ -184,7 +184,7 @@ describe('admin requests', () => {
       expect(reply.body.config).to.deep.equal({ limits: { video: { minute: 5 } } })
     })
 
-    it('refuses malformed multipart bodies', async () => {
+    it('rejects malformed multipart bodies', async () => {
       const type = { 'content-type': 'multipart/form-data; boundary=x' }
       const part = (value: string) => `--x\r\nContent-Disposition: form-data; name="a"\r\n\r\n${value}\r\n`
       for (const text of ['', 'x', '--x--', part('1'), `${part('1')}--y--`, part('1').repeat(101)]) {
@@ -196,7 +196,7 @@ describe('admin requests', () => {
       expect(many.body.message).to.include('Too many form fields: 101')
     })
 
-    it('refuses a binary file in a multipart body, and names its part', async () => {
+    it('rejects a binary file in a multipart body, and names its part', async () => {
       const form = new FormData()
       form.set('username', new Blob([new Uint8Array([0x30, 0x82, 0x03, 0xff])]), 'server.cer')
       const reply = await admin.fetch('POST', '/consumers', { body: form })
@@ -204,14 +204,14 @@ describe('admin requests', () => {
       expect(reply.body.message).to.match(/^username: .* PEM/)
     })
 
-    it('refuses an unsupported Content-Type, and names it', async () => {
+    it('rejects an unsupported Content-Type, and names it', async () => {
       const reply = await post('/consumers?username=bob', '<a/>', { 'content-type': 'text/xml' })
       expect(reply.status).to.equal(415)
       expect(reply.body.message).to.match(/^Content-Type text\/xml is not supported: use application\/json,/)
       expect((await post('/consumers?username=bob', '', { 'content-type': 'text/xml' })).status).to.equal(201)
     })
 
-    it('overrides the query string by the body, and refuses unknown fields of both', async () => {
+    it('lets the body override the query string, and rejects unknown fields in both', async () => {
       expect((await admin.json('POST', '/consumers?username=a', { username: 'b' })).body.username).to.equal(
         'b',
       )
@@ -229,7 +229,7 @@ describe('admin requests', () => {
       expect(reply.body.config.blacklist).to.deep.equal(addresses)
     })
 
-    it('refuses a body above 10 MB, with and without Content-Length, and keeps the connection @slow [contract 6]', async () => {
+    it('rejects a body above 10 MB, with and without Content-Length, and keeps the connection @slow [contract 6]', async () => {
       const form = { 'content-type': 'application/x-www-form-urlencoded' }
       const text = (bytes: number) => `username=${'a'.repeat(bytes - 9)}`
       const announced = await post('/consumers', text(bodyBytesMax + 1), form)
@@ -251,7 +251,7 @@ describe('admin requests', () => {
       expect((await admin.get('/apis')).status).to.equal(200)
     })
 
-    it('reads a refused body to its end, so that the next request is served @slow', async () => {
+    it('reads a rejected body to its end, so that the next request is served @slow', async () => {
       const socket = connect(Number(new URL(admin.origin).port), '127.0.0.1')
       const head = 'Host: localhost\r\nContent-Type: application/json\r\n'
       socket.write(`POST /consumers HTTP/1.1\r\n${head}Transfer-Encoding: chunked\r\n\r\n`)
@@ -296,7 +296,7 @@ describe('admin requests', () => {
   })
 
   describe('hostile values', () => {
-    it('refuses NUL and unpaired surrogates, and names the attribute', async () => {
+    it('rejects NUL and unpaired surrogates, and names the attribute', async () => {
       const text = 'username contains a character that cannot be stored: NUL or an unpaired surrogate'
       for (const body of ['{"username":"a\\u0000"}', '{"username":"\\ud800"}']) {
         const reply = await post('/consumers', body)
@@ -310,7 +310,7 @@ describe('admin requests', () => {
       expect((await admin.get('/consumers/%00')).status).to.equal(404)
     })
 
-    it('refuses a value that is too long for an index', async () => {
+    it('rejects a value that is too long for an index', async () => {
       const long = Array.from({ length: 20_000 }, (_, n) => (n * 2_654_435_761).toString(36)).join('')
       const reply = await admin.json('POST', '/consumers', { username: long })
       expect(reply.status).to.equal(400)
@@ -325,7 +325,7 @@ describe('admin requests', () => {
       )
     })
 
-    it('refuses numbers beyond the range of JavaScript', async () => {
+    it('rejects numbers beyond the range of JavaScript', async () => {
       await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
       for (const number of ['1e400', '-1e400', '"1e400"']) {
         const reply = await post('/apis/a/plugins', `{"name":"rate-limiting","config":{"minute":${number}}}`)
@@ -336,7 +336,7 @@ describe('admin requests', () => {
       expect(large.body.config.minute).to.equal(1e300)
     })
 
-    it('stores or refuses a value of any JSON type, without a 500 @slow', async () => {
+    it('stores or rejects a value of any JSON type, without a 500 @slow', async () => {
       const values = ['null', 'true', '0', '-1.5e9', '""', '"x"', '[]', '[[]]', '{}', '{"a":{"b":[null]}}']
       for (const field of ['id', 'created_at', 'name', 'request_host', 'upstream_url', 'preserve_host']) {
         for (const value of values) {

@@ -1,4 +1,5 @@
-// The guard's rights: read tokens, wrong tokens, and an Admin API that is for its own machine only.
+// Tests Admin API access control: read-only tokens, wrong tokens, and an API that serves only the local
+// machine.
 
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, request, type Server } from 'node:http'
@@ -25,9 +26,9 @@ import { ampleJobMemory } from '../../support/node/job-memory.ts'
 import { plainDatabase } from '../../support/permissive-options.ts'
 import { eventually, nextEvent } from '../../support/wait.ts'
 
-describe('rights at the Admin API', () => {
+describe('Admin API permissions', () => {
   let server: Server
-  /** The ends of the next connections, as the guard sees them. */
+  /** The addresses of the next connections, as the access check sees them. */
   let ends: { remoteAddress: string; localAddress: string } | undefined
 
   async function start(options: Partial<GatewayAdminOptions>): Promise<void> {
@@ -56,7 +57,7 @@ describe('rights at the Admin API', () => {
     return { status: response.statusCode, body: await text(response) }
   }
 
-  it('asks for a token if there are only read tokens, and then lets no request write', async () => {
+  it('requires a token if only read-only tokens are configured, and then allows no writes', async () => {
     await start({ readTokens: ['look'], insecure: true })
     const token = { 'kong-admin-token': 'look' }
     const answers = [
@@ -67,7 +68,7 @@ describe('rights at the Admin API', () => {
     expect(answers.map(({ status }) => status)).to.deep.equal([401, 200, 403])
   })
 
-  it('refuses a reader the search of changes if a custom plugin has a secret in a searched column', async () => {
+  it('denies a read-only token the change search if a custom plugin has a secret in a searched column', async () => {
     const doors = defineEntity({
       name: 'doors',
       lookups: [],
@@ -103,12 +104,12 @@ describe('rights at the Admin API', () => {
     expect(lines).to.deep.equal([line('1', 0), line('4', 2)])
   })
 
-  describe('with plans of a reader that never end', () => {
+  describe('with never-ending plan requests from a read-only token', () => {
     const headers = { 'kong-admin-token': 'look', 'content-type': 'application/json' }
     const body = JSON.stringify({ files: [{ name: 'kong.yml', text: 'short' }] })
     const plan = () => ask('/config/plan', headers, 'POST', body)
     let clock: ManualClock
-    /** Says for each process whether it was for a reader. */
+    /** Records for each child process whether it ran for a read-only token. */
     let processes: unknown[]
 
     beforeEach(async () => {
@@ -127,7 +128,7 @@ describe('rights at the Admin API', () => {
       clock.advance(120_000)
     }
 
-    it('ends each at a time limit, in a process of its own, and refuses more than 32 that wait @slow', async () => {
+    it('aborts each plan at a time limit, runs it in a separate process, and rejects more than 32 queued plans @slow', async () => {
       const plans = Array.from({ length: 34 }, plan)
       expect((await Promise.race(plans)).status).to.equal(503)
       for (let count = 1; count <= 33; count++) await timeOut(count)
@@ -135,7 +136,7 @@ describe('rights at the Admin API', () => {
       expect([...new Set(processes)]).to.deep.equal([true])
     })
 
-    it('goes on after a client has left the queue', async () => {
+    it('keeps working after a queued client has disconnected', async () => {
       const first = plan()
       await eventually(() => expect(processes.length).to.equal(1))
       const { port } = server.address() as AddressInfo
@@ -150,8 +151,8 @@ describe('rights at the Admin API', () => {
       expect([(await first).status, (await last).status]).to.deep.equal([422, 422])
     })
 
-    it('still has a process for a writer', async () => {
-      // The children are asked nothing, so they never connect.
+    it('still has a process available for a token that can write', async () => {
+      // The children get no requests, so they never connect.
       const database = { ...plainDatabase, host: '127.0.0.1', port: 0, user: 'troop', database: 'troop' }
       const apiTimeouts = { connect_timeout: 1, write_timeout: 1, read_timeout: 1 }
       const setup = {
@@ -168,11 +169,11 @@ describe('rights at the Admin API', () => {
     })
   })
 
-  describe('that listens for other machines without a token', () => {
+  describe('for an Admin API that listens for other machines without a token', () => {
     const exposed = { listens: [{ host: '0.0.0.0', port: 8001 }], isLocalOnly: true }
     const otherMachine = { remoteAddress: '192.0.2.7', localAddress: '192.0.2.1' }
 
-    it('gives them health and metrics under any Host, and names the two ways to open it', async () => {
+    it('serves other machines health and metrics under any Host, and explains the two ways to allow full access', async () => {
       await start(exposed)
       for (ends of [otherMachine, { ...otherMachine, remoteAddress: '127.0.0.6' }]) {
         for (const path of ['/health', '/ready', '/status', '/status/ready', '/metrics'])
@@ -189,7 +190,7 @@ describe('rights at the Admin API', () => {
       }
     })
 
-    it('serves its own machine as before', async () => {
+    it('gives the local machine full access', async () => {
       await start(exposed)
       expect((await ask('/services')).status).to.equal(200)
       expect((await ask('/services', { host: 'rebound.test' })).status).to.equal(403)
@@ -199,7 +200,7 @@ describe('rights at the Admin API', () => {
       Promise.all(paths.map(async (path) => (await ask(path, headers)).status))
     const paths = ['/health', '/status/ready', '/status', '/metrics', '/services']
 
-    it("takes a service's name or any address with admin_api_insecure, but no foreign page @slow", async () => {
+    it('accepts a service name or any address as Host with admin_api_insecure, but no cross-origin request @slow', async () => {
       await start({ ...exposed, insecure: true })
       ends = otherMachine
       for (const host of ['kong:8001', 'Shop_kong-1', '198.51.100.4:18001', '[2001:db8::1]:8001'])
@@ -209,7 +210,7 @@ describe('rights at the Admin API', () => {
       expect((await ask('/services', { host: 'kong:8001', origin: 'http://other' })).status).to.equal(403)
     })
 
-    it('keeps probes open under any Host with a token, and asks for it at status and metrics', async () => {
+    it('keeps probes open under any Host with a token, and requires the token for status and metrics', async () => {
       await start({ ...exposed, tokens: ['t'] })
       ends = otherMachine
       expect(await statuses(paths, { host: 'kong:8001' })).to.deep.equal([200, 200, 401, 401, 403])
@@ -225,7 +226,7 @@ describe('rights at the Admin API', () => {
       ['a token', { tokens: ['t'] }, { authorization: 'Bearer t' }],
       ['admin_api_insecure', { insecure: true }, {}],
     ] as const)
-      it(`is opened to them by ${way}`, async () => {
+      it(`allows access from other machines with ${way}`, async () => {
         await start({ ...exposed, ...options })
         ends = otherMachine
         expect((await ask('/services', headers)).status).to.equal(200)

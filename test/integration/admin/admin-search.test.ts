@@ -89,7 +89,7 @@ describe('search in lists', () => {
     it(`finds ${found.length} rows for ${path}`, async () => expect(await names(path)).to.deep.equal(found))
   }
 
-  it('counts all matches, and leads from page to page', async () => {
+  it('counts all matches, and links each page to the next', async () => {
     const first = (await ask('/routes?sort=name&size=3')).body
     expect(first).to.include({ total: 4, offset: '3' })
     expect((await ask(first.next)).body).to.deep.include({ total: 4, next: null })
@@ -102,7 +102,7 @@ describe('search in lists', () => {
     expect([body.data.length, body.total]).to.deep.equal([4, undefined])
   })
 
-  it('names a wrong parameter', async () => {
+  it('reports an invalid parameter by name', async () => {
     for (const [query, name] of [
       ['sort=key', 'sort'],
       ['search=%00', 'search'],

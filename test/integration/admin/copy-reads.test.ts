@@ -73,7 +73,7 @@ describe('reads of the local copy', () => {
     return other
   }
 
-  describe('by the Admin API', () => {
+  describe('through the Admin API', () => {
     let admin: GatewayAdmin
     let cutOff: GatewayAdmin
 
@@ -91,7 +91,7 @@ describe('reads of the local copy', () => {
     })
     after(() => Promise.all([admin.stop(), cutOff.stop()]))
 
-    it('gives the responses of Postgres, page after page @slow', async () => {
+    it('returns the same responses as with Postgres, on every page @slow', async () => {
       const [{ id }] = await test.query(`select id from gateway_services`)
       const paths = `
         /consumers?size=500 /consumers?tags=t1,u2 /consumers?tags=t1/u2&size=300 /consumers?custom_id=id-5 /consumers/mira
@@ -114,7 +114,8 @@ describe('reads of the local copy', () => {
     })
 
     it('responds with 503 for an entity that the copy has only in part', async () => {
-      // The image lacks the columns of its keys. The fill that follows has to wait for the lock.
+      // This snapshot of the copy lacks the columns of its keys. The fill that follows has to wait for the
+      // lock.
       const unlock = Promise.withResolvers<void>()
       const locked = Promise.withResolvers<void>()
       const holding = database.transaction(
@@ -154,11 +155,11 @@ describe('reads of the local copy', () => {
       expect(Buffer.concat(await contents()).equals(before)).to.equal(true)
     })
 
-    it('has the rows of one position while SQLite moves its log into the main file @slow', async () => {
+    it('returns the rows of a single log position while SQLite checkpoints its WAL @slow', async () => {
       const busy = await mkdtemp(join(dir, 'busy-'))
       const storage = new SqliteStorage(busy, parts.clock, noKeys())
       const entities = [{ name: 'rows', version: 1, columns: [], lookups: [], isComplete: true }]
-      // Each commit rewrites one of the parts, and is large enough that SQLite begins a new log after it.
+      // Each commit rewrites one of the parts, and is large enough that SQLite begins a new WAL after it.
       const [partCount, partRows] = [4, 50]
       const stateAt = (position: number) => ({
         id: 'busy',
@@ -186,9 +187,9 @@ describe('reads of the local copy', () => {
       await storage.stop()
     })
 
-    it('refuses a damaged or missing copy by its folder @slow', async () => {
+    it('rejects a damaged or missing copy, and reports its folder @slow', async () => {
       const damaged = await duplicate()
-      // Closing moves the log into the main file.
+      // Closing moves the WAL into the main file.
       const storage = new SqliteStorage(damaged, parts.clock, noKeys())
       await storage.readState().finally(() => storage.stop())
       const path = join(damaged, 'rows.db')
@@ -205,7 +206,7 @@ describe('reads of the local copy', () => {
       )
     })
 
-    it('says that the copy is behind its receipt @slow', async () => {
+    it('reports that the copy is behind the changes that the node has acknowledged @slow', async () => {
       const behind = await duplicate()
       const { id: copyId, stamp } = (await node.storage.readState()) as StoredCopy
       const receipts = new ReceiptFile(
@@ -237,7 +238,7 @@ describe('reads of the local copy', () => {
     })
   })
 
-  describe('as a file', () => {
+  describe('exported as a file', () => {
     let text: string
     let other: TestDatabase
     let successor: Database
@@ -261,7 +262,7 @@ describe('reads of the local copy', () => {
       expect(warnings.map(({ message }) => message)).to.include('_rows is skipped: 1 of consumers')
     })
 
-    it('is imported into a database with entities only by force, and then writes nothing twice @slow', async () => {
+    it('is imported into a database with entities only with force, and then writes nothing twice @slow', async () => {
       const importing = async (isForced: boolean) =>
         (await configuration().import(requestOf(text), 'test', isForced)).report
       expect((await importing(false)).outcome).to.equal('saved')
@@ -269,7 +270,7 @@ describe('reads of the local copy', () => {
       expect((await importing(true)).outcome).to.equal('unchanged')
     })
 
-    it('is imported whole or not at all @slow', async () => {
+    it('is imported atomically @slow', async () => {
       const orphan = `  acls:\n    - '{"id":"${parts.random.uuid()}","consumer_id":"${parts.random.uuid()}","group":"g"}'\n`
       for (const more of [orphan, orphan.replace('acls', 'badges'), '  acls: [broken]\n']) {
         expect((await configuration().import(requestOf(text + more), 'test')).report.outcome).to.equal(
@@ -279,7 +280,7 @@ describe('reads of the local copy', () => {
       }
     })
 
-    it('is imported beyond the bound of an apply @slow', async () => {
+    it('is imported even above the size limit of an apply @slow', async () => {
       const consumers = Array.from({ length: 20_001 }, (_, i) => `  - username: u${i}\n`)
       const large = requestOf(`_format_version: "3.0"\nconsumers:\n${consumers.join('')}`)
       expect((await configuration().import(large, 'test')).report.create).to.equal(20_001)

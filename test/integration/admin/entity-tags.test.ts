@@ -1,4 +1,5 @@
-// Changes of what the client has seen, or none at all: entity tags, held against the locked row.
+// Conditional writes: the client's entity tag (ETag) is compared with the locked row, so a write changes only
+// the version that the client has seen.
 import { expect } from 'chai'
 import { startAdminOnPostgres, type TestAdmin } from '../../support/admin/admin.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'

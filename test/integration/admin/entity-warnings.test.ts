@@ -1,4 +1,5 @@
-// Files, plans and the Admin API warn of the same entities. A plan also tells its effects on other entities.
+// Files, plans and the Admin API warn of the same entities. A plan also reports its effects on other
+// entities.
 import { expect } from 'chai'
 import { readGateway } from '../../../src/admin/declarative/declarative.ts'
 import { type Clock, systemClock } from '../../../src/base/clock.ts'
@@ -102,7 +103,7 @@ function fileOf(writes: readonly Write[]): string {
   return JSON.stringify({ _format_version: '3.0', ...Object.fromEntries(lists) })
 }
 
-describe('warnings', () => {
+describe('entity warnings', () => {
   let admin: Awaited<ReturnType<typeof startGatewayAdminOnPostgres>>
   /** The tables in the node's memory. */
   const memory = new Map<string, Map<string, Row>>()
@@ -161,16 +162,16 @@ describe('warnings', () => {
   }
 
   for (const [name, [expected, ...writes]] of Object.entries(doubtful))
-    it(`name ${name} in a file, a plan and a response`, async () => {
+    it(`report ${name} in a file, a plan and a response`, async () => {
       for (const text of await warningsOf(writes)) expect(text).to.match(expected)
     })
 
   for (const [name, writes] of Object.entries(sound))
-    it(`spare ${name}`, async () => {
+    it(`are not raised for ${name}`, async () => {
       expect(await warningsOf(writes)).to.deep.equal(['', '', ''])
     })
 
-  describe('of zones', () => {
+  describe('about zones', () => {
     const [near, far] = [{ target: '10.1.0.1:80' }, { target: '10.2.0.1:80' }]
     const cases: Record<string, [RegExp, object, object]> = {
       'name a misspelt zone': [/the tag zone:fro/, near, { ...far, tags: ['zone:fro'] }],
@@ -196,7 +197,7 @@ describe('warnings', () => {
       })
   })
 
-  it('search no large table after a write, and still check the written row @slow', async () => {
+  it('do not scan a large table after a write, and still check the written row @slow', async () => {
     const many = Array.from({ length: 999 }, (_, at) => route({ name: `r${at}`, paths: [`/${at}/*`] }))
     await store(many)
     const warningOf = async (name: string) =>
@@ -225,7 +226,7 @@ describe('warnings', () => {
       expect([status, headers.get('x-troop-warning')]).to.deep.equal([201, null])
     })
 
-  it('say that a plan takes a ttl off, and how to keep it @slow', async () => {
+  it('report that a plan removes a ttl, and how to keep it @slow', async () => {
     const withKey = (fields = {}) => [consumer({ keyauth_credentials: [{ key: 'old-key', ...fields }] })]
     await store(withKey())
     await send('consumers/ann/key-auth/old-key', { ttl: 3600 }, 'PATCH')
@@ -237,7 +238,7 @@ describe('warnings', () => {
     expect(await change('plan', withKey({ ttl }))).to.deep.equal([])
   })
 
-  describe('of untagged children', () => {
+  describe('about untagged child entities', () => {
     const tags = ['team-a']
     const own = [service(), route(onService), consumer(), upstream]
     const messagesOf = (warnings: ConfigurationReport['warnings'] = []) =>
@@ -250,7 +251,7 @@ describe('warnings', () => {
       await change('apply', own, { tags })
     })
 
-    it('name what was added by hand, in a plan and in an export', async () => {
+    it('list the children that were added by hand, in a plan and in an export', async () => {
       expect(await change('plan', own, { tags })).to.deep.equal([])
       expect(await exported('?tags=team-a')).to.have.keys('config')
       await send('routes/r/plugins', { name: 'guard' })
@@ -271,12 +272,12 @@ describe('warnings', () => {
       expect(messagesOf(await change('plan', own))).to.eql([])
     })
 
-    it('spare a child that the plan adopts', async () => {
+    it('are not raised for a child that the plan adopts', async () => {
       await send('routes/r/plugins', { name: 'guard' })
       expect(await change('plan', [...own, plugin('guard', onRoute)], { tags })).to.eql([])
     })
 
-    it('name a plugin before many credentials, and count the rest @slow', async () => {
+    it('list a plugin before many credentials, and count the rest @slow', async () => {
       for (let key = 0; key < 25; key++) await send('consumers/ann/key-auth', {})
       await send('routes/r/plugins', { name: 'guard' })
       const messages = messagesOf(await change('plan', own, { tags }))
@@ -286,7 +287,7 @@ describe('warnings', () => {
     })
   })
 
-  describe('of a plan with tags', () => {
+  describe('for a plan with tags', () => {
     const effectsOf = async (writes: readonly Write[], act: 'plan' | 'apply' = 'plan') =>
       (await change(act, writes, { tags: ['team-b'] }))
         .filter(({ code }) => code === 'outside-tags')
@@ -301,7 +302,7 @@ describe('warnings', () => {
       ]),
     )
 
-    it('name the routes that lose requests @slow', async () => {
+    it('list the routes that lose requests @slow', async () => {
       for (const fields of [
         { paths: ['/'], methods: ['GET'] },
         { paths: ['/payments'] },
@@ -318,12 +319,12 @@ describe('warnings', () => {
       ])
     })
 
-    it('name the routes that gain a plugin', async () => {
+    it('list the routes that gain a plugin', async () => {
       expect(await effectsOf([plugin('cors')])).to.deep.equal(['will run on routes payments and shop'])
       expect(await effectsOf([plugin('guard')])).to.deep.equal(['will run on route payments'])
     })
 
-    it('spare a team that keeps to its own requests', async () => {
+    it('are not raised for a team whose change affects only its own requests', async () => {
       const writes = [
         route({ paths: ['/', '/orders', '~/orders/\\d+', '~/$'], plugins: [{ name: 'guard' }] }),
         stream('tls', { name: 'queue', destinations: [{ port: 9444 }] }),
@@ -333,7 +334,7 @@ describe('warnings', () => {
       expect(await effectsOf(writes)).to.deep.equal([])
     })
 
-    it('name an effect only in the plan that brings it about', async () => {
+    it('report an effect only in the plan that causes it', async () => {
       const writes = [route({ paths: ['/payments/refunds'] }), plugin('cors')]
       expect(await effectsOf(writes, 'apply')).to.have.length(2)
       expect(await effectsOf(writes)).to.deep.equal([])

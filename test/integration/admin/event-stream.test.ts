@@ -1,4 +1,4 @@
-// Server-sent events through the proxy: replies that have no end, and in which silence means nothing.
+// Server-sent events through the proxy: responses that never end, and in which silence is normal.
 import type { ServerResponse } from 'node:http'
 import type { Readable } from 'node:stream'
 import { expect } from 'chai'
@@ -26,7 +26,7 @@ for (const scheme of ['http', 'https'] as const) {
       await upstream.stop()
     })
 
-    /** Opens a stream, and has both its ends: what the upstream says, and what the client reads. */
+    /** Opens a stream, and returns both ends: the upstream's response and the client's reader. */
     async function open(options: TestGatewayOptions = {}): Promise<EventStream> {
       gateway = await new TestGateway(options).start()
       gateway.addPlugin(gateway.addApi({ request_path: '/', upstream_url: upstream.url }), 'recorder')
@@ -99,7 +99,7 @@ class EventStream {
     this.source.write(`data: ${data}\n\n`)
   }
 
-  /** The next piece, as it comes. */
+  /** Resolves with the next piece when it arrives. */
   async read(): Promise<string> {
     let chunk = this.body.read()
     for (; chunk === null; chunk = this.body.read()) await nextEvent(this.body, 'readable')

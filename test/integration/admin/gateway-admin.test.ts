@@ -73,7 +73,7 @@ describe("Kong 3's Admin API", () => {
     return { status: response.status, headers: response.headers, body: json }
   }
 
-  it('validates a form and a ttl as a write does @slow', async () => {
+  it('validates a form body and a ttl by the same rules as a write @slow', async () => {
     for (const [entity, form, status] of [
       ['routes', 'paths[]=/a', 200],
       ['services', 'host=a.test&port=81', 200],
@@ -88,7 +88,7 @@ describe("Kong 3's Admin API", () => {
       })
   })
 
-  it('sets and clears the names of a certificate by a form @slow', async () => {
+  it("sets and clears a certificate's SNIs through a form body @slow", async () => {
     const { id } = (await ask('POST /certificates', { cert: certificate, key: certificateKey })).body
     const namesAfter = async (form: string) =>
       (await ask(`PATCH /certificates/${id}`, new URLSearchParams(form))).body.snis
@@ -131,7 +131,7 @@ describe("Kong 3's Admin API", () => {
     await ask(`DELETE ${owner}`)
   })
 
-  it('says with each write which nodes have it', async () => {
+  it("reports in each write's response which nodes have applied it", async () => {
     for (const [request, body, status] of [
       ['POST /services', { name: 'told', host: 'a.test' }, 201],
       ['PATCH /services/told', { retries: 1 }, 200],
@@ -149,7 +149,7 @@ describe("Kong 3's Admin API", () => {
     expect([refused.status, refused.headers.get('x-troop-applied')]).to.deep.equal([400, null])
   })
 
-  it('makes one row of several PUTs at once @slow', async () => {
+  it('creates a single row from several concurrent PUTs @slow', async () => {
     // The first round opens the connections.
     for (const name of ['first', 'second', 'third']) {
       const puts = Array.from({ length: 8 }, (_, retries) =>
@@ -161,7 +161,7 @@ describe("Kong 3's Admin API", () => {
     }
   })
 
-  it('keeps all changes of several PATCHes at once', async () => {
+  it('keeps all changes of several concurrent PATCHes', async () => {
     await ask('PUT /services/merged', { host: 'a.test' })
     const changes: JsonObject[] = [
       { retries: 1 },
@@ -174,7 +174,7 @@ describe("Kong 3's Admin API", () => {
     expect((await ask('GET /services/merged')).body).to.deep.include(Object.assign({}, ...changes))
   })
 
-  it('changes a row only if it is as If-Match says', async () => {
+  it('changes a row only if it matches If-Match', async () => {
     const made = await ask('PUT /services/tagged', { host: 'a.test' })
     const tag = made.headers.get('etag') as string
     expect((await ask('GET /services/tagged')).headers.get('etag')).to.equal(tag)
@@ -205,7 +205,7 @@ describe("Kong 3's Admin API", () => {
     expect((await ask('DELETE /routes/alone/service')).status).to.equal(405)
   })
 
-  it('stores passwords as hashes, which clients can send back', async () => {
+  it('stores passwords as hashes, and accepts those hashes as input', async () => {
     await ask('PUT /consumers/hal', {})
     const isRight = async (password: string) =>
       isPassword(password, (await ask('GET /basic-auths/hal')).body.password)
@@ -218,7 +218,7 @@ describe("Kong 3's Admin API", () => {
     expect([await isRight('sesame'), await isRight('poppy')]).to.deep.equal([false, true])
   })
 
-  it('stores a client secret as a hash if it is asked to', async () => {
+  it('stores a client secret as a hash on request', async () => {
     await ask('PUT /consumers/app', {})
     const secret = async () => (await ask('GET /oauth2/app')).body.client_secret
     await ask('PUT /consumers/app/oauth2/app', { name: 'app', client_secret: 's1' })
@@ -236,7 +236,7 @@ describe("Kong 3's Admin API", () => {
     expect(random.body.client_secret).to.match(/^\$\w/)
   })
 
-  it('has no access to codes, and lists tokens without tags', async () => {
+  it('does not expose authorization codes, and lists tokens without tags', async () => {
     expect((await ask('GET /oauth2_authorization_codes')).status).to.equal(404)
     expect((await ask('GET /schemas/oauth2_authorization_codes')).status).to.equal(200)
     expect((await ask('GET /oauth2_tokens')).body.data).to.deep.equal([])
@@ -257,7 +257,7 @@ describe("Kong 3's Admin API", () => {
     expect((await ask('GET /key-auths/of-bob')).status).to.equal(404)
   })
 
-  it('moves a row that is PUT by its id under another parent, which the body names too @slow', async () => {
+  it('moves a row that is PUT by its id under another parent that the body also specifies @slow', async () => {
     await ask('PUT /consumers/old-name', {})
     const consumer = { id: (await ask('PUT /consumers/new-name', {})).body.id }
     const bodies = {
@@ -279,7 +279,7 @@ describe("Kong 3's Admin API", () => {
   })
 
   describe('with a name that is a UUID', () => {
-    it('finds the row by it, also as a parent and in capital letters @slow', async () => {
+    it('finds the row by that name, also as a parent and in capital letters @slow', async () => {
       for (const name of [uuid(701), uuid(702).replace('0', 'A')]) {
         const { id } = (await ask('POST /consumers', { username: name })).body
         expect((await ask(`GET /consumers/${name}`)).body.id).to.equal(id)
@@ -300,7 +300,7 @@ describe("Kong 3's Admin API", () => {
       await ask(`DELETE /consumers/${body.id}`)
     })
 
-    it('makes another row of a PUT that has an id or another name, and prefers that row from then on', async () => {
+    it('creates a new row for a PUT that has an id or another name, and prefers that row from then on', async () => {
       for (const [key, body] of [
         [uuid(703), { id: uuid(703), host: 'new.test' }],
         [uuid(704), { name: 'another', host: 'new.test' }],
@@ -322,7 +322,7 @@ describe("Kong 3's Admin API", () => {
     await ask('DELETE /routes/expressed')
   })
 
-  it('forgets a key when its time is over, which other changes do not move @slow', async () => {
+  it('expires a key at the end of its ttl, which other changes do not extend @slow', async () => {
     await ask('PUT /consumers/brief', {})
     const made = await ask('POST /consumers/brief/key-auth', new URLSearchParams({ key: 'brief', ttl: '1' }))
     expect(made.status).to.equal(201)
@@ -337,7 +337,7 @@ describe("Kong 3's Admin API", () => {
     expect((await again(1000)).status).to.equal(409)
   })
 
-  it('keeps the ids of server names that stay at a certificate', async () => {
+  it('keeps the ids of SNIs that remain on a certificate', async () => {
     const pair = { cert: certificate, key: certificateKey }
     const { body } = await ask('POST /certificates', { ...pair, snis: ['b.test', 'a.test'] })
     expect(body.snis).to.deep.equal(['a.test', 'b.test'])
@@ -352,7 +352,7 @@ describe("Kong 3's Admin API", () => {
     expect(listed.snis).to.deep.equal(['b.test', 'c.test'])
   })
 
-  it('checks the configuration of a plugin by its own fields', async () => {
+  it("checks the configuration of a plugin against that plugin's schema", async () => {
     const { body } = await ask(
       'POST /plugins',
       new URLSearchParams({ name: 'greeter', 'config.greeting': 'hi' }),
@@ -376,7 +376,7 @@ describe("Kong 3's Admin API", () => {
     await ask(`DELETE /plugins/${body.id}`)
   })
 
-  it("keeps a session's secret through a PUT that has none, or the placeholder", async () => {
+  it("keeps a session's secret through a PUT that omits the secret or sends the placeholder", async () => {
     const { id, config } = (await ask('POST /plugins', { name: 'session' })).body
     const secretAfter = async (fields: JsonObject) =>
       (await ask(`PUT /plugins/${id}`, { name: 'session', ...fields })).body.config.secret
@@ -402,13 +402,13 @@ describe("Kong 3's Admin API", () => {
       return found
     }
 
-    it('have pages that keep their tags', async () => {
+    it('keep the tag filter from page to page', async () => {
       expect(await pages('/consumers?size=2&tags=all')).to.deep.equal([['u1', 'u2'], ['u3', 'u4'], ['u5']])
       expect(await pages('/consumers?size=2&tags=odd,all')).to.deep.equal([['u1', 'u3'], ['u5']])
       expect(await pages('/consumers?tags=odd/even')).to.deep.equal([['u1', 'u2', 'u3', 'u4', 'u5']])
     })
 
-    it('refuse wrong sizes, offsets and tags', async () => {
+    it('reject invalid sizes, offsets and tags', async () => {
       for (const [query, code] of [
         ['size=0', 9],
         ['size=1001', 9],
@@ -420,7 +420,7 @@ describe("Kong 3's Admin API", () => {
         expect((await ask(`GET /consumers?${query}`)).body.code, query).to.equal(code)
     })
 
-    it('have each tag of each row once @slow', async () => {
+    it('contain each tag of each row once @slow', async () => {
       const rows = [1, 2, 3, 4, 5].flatMap((n) => [uuid(n), uuid(n)])
       for (const size of [1, 3, 100]) {
         const found = (await pages(`/tags?size=${size}`)).flat()
@@ -432,7 +432,7 @@ describe("Kong 3's Admin API", () => {
       expect(await pages('/tags/odd?size=2')).to.deep.equal([[uuid(1), uuid(3)], [uuid(5)]])
     })
 
-    it('find a consumer by the id of another system', async () => {
+    it('find a consumer by its custom_id', async () => {
       await ask('PATCH /consumers/u1', { custom_id: 'x1' })
       expect(await pages('/consumers?custom_id=x1')).to.deep.equal([['u1']])
     })
@@ -441,7 +441,7 @@ describe("Kong 3's Admin API", () => {
   describe('bodies', () => {
     const paths = async (body: unknown) => (await ask('POST /routes', body)).body.paths
 
-    it('may be forms of both kinds', async () => {
+    it('may be URL-encoded or multipart forms', async () => {
       const fields = { 'paths[2]': '/b', 'paths[1]': '/a', 'headers[x.a]': '1' }
       const form = new FormData()
       for (const [name, value] of Object.entries(fields)) form.append(name, value)
@@ -452,20 +452,20 @@ describe("Kong 3's Admin API", () => {
       expect(await paths(new URLSearchParams('paths=/a,b'))).to.deep.equal(['/a,b'])
     })
 
-    it('are refused if JSON comes as a form, with the header that is missing', async () => {
+    it('are rejected if JSON is sent as a form, with a hint about the missing header', async () => {
       const form = { 'content-type': 'application/x-www-form-urlencoded' }
       const { status, body } = await ask('POST /services', { name: 'curl', host: 'a.test' }, form)
       expect(status).to.equal(400)
       expect(body.message).to.equal('The body is JSON: send it with "Content-Type: application/json"')
     })
 
-    it('are refused without a type, with the header that is missing', async () => {
+    it('are rejected without a Content-Type, with a hint about the missing header', async () => {
       const response = await fetch(`${admin.origin}/services`, { method: 'POST', body: Buffer.from('a=b') })
       expect(response.status).to.equal(415)
       expect(await response.text()).to.include('"Content-Type is missing: ')
     })
 
-    it('are refused if they are too long, too deep or cannot be stored', async () => {
+    it('are rejected if they are too long, too deep or cannot be stored', async () => {
       const many = new URLSearchParams(Array.from({ length: 1001 }, (_, i) => `a${i}=1`).join('&'))
       const deep = JSON.parse(`{"a":${'['.repeat(40)}${']'.repeat(40)}}`)
       const parts = new URLSearchParams({ [`a${'.a'.repeat(5000)}`]: '1' })
@@ -477,14 +477,14 @@ describe("Kong 3's Admin API", () => {
     })
   })
 
-  it('answers OPTIONS with the methods of a path', async () => {
+  it('responds to OPTIONS with the methods of a path', async () => {
     const { status, headers } = await ask('OPTIONS /services')
     expect([status, headers.get('allow')]).to.deep.equal([204, 'GET, HEAD, OPTIONS, POST'])
     expect((await ask('OPTIONS /nothing')).status).to.equal(404)
     expect((await ask('DELETE /services')).status).to.equal(405)
   })
 
-  it('has targets under their upstream alone, by address, and adds none by PUT', async () => {
+  it('serves targets only under their upstream, finds them by address, and does not create them by PUT', async () => {
     await ask('PUT /upstreams/pool.test', {})
     const { body } = await ask('POST /upstreams/pool.test/targets', { target: '::1', weight: 5 })
     const path = '/upstreams/pool.test/targets'
@@ -496,7 +496,7 @@ describe("Kong 3's Admin API", () => {
     expect((await ask('DELETE /upstreams/pool.test')).status).to.equal(204)
   })
 
-  it('takes one unexpired certificate as authority, and keys that belong together', async () => {
+  it('accepts only a single unexpired certificate as a CA, and only matching key pairs', async () => {
     const keys = [certificateKey, chainKey].map((key) =>
       createPublicKey(key).export({ type: 'spki', format: 'pem' }),
     )
@@ -532,13 +532,13 @@ describe("Kong 3's Admin API", () => {
     }
   })
 
-  it('serves the hints for forms from the declarations', async () => {
+  it('serves form hints that are derived from the entity declarations', async () => {
     const { entities, plugins } = (await ask('GET /schemas/forms/hints')).body
     expect(entities.upstreams).to.deep.equal({ fields_without_effect: ['healthchecks.passive.type'] })
     expect(plugins.greeter).to.deep.equal({ fields_without_effect: [] })
   })
 
-  it('has what configuration tools ask for first', async () => {
+  it('serves the endpoints that configuration tools request first', async () => {
     const { body } = await ask('GET /')
     expect(body).to.deep.include({ version: '3.9.3', edition: 'community' })
     expect(body.configuration.database).to.equal('postgres')
@@ -567,7 +567,7 @@ describe("Kong 3's Admin API", () => {
     expect((await ask('GET /schemas/vaults/hcv')).body.message).to.equal("No vault named 'hcv'")
   })
 
-  it('names the nearest plugin for an unknown one', async () => {
+  it('suggests the most similar plugin name for an unknown plugin', async () => {
     const { body } = await ask('POST /plugins', { name: 'greter' })
     expect(body.hint).to.match(/^Did you mean greeter\? .*custom_plugins/)
   })
@@ -588,7 +588,7 @@ describe("Kong 3's Admin API", () => {
     })
   })
 
-  it("has the members by which Kong's Ingress Controller chooses its mode and finds the listeners", async () => {
+  it("returns the fields by which Kong's Ingress Controller chooses its mode and finds the listeners", async () => {
     const { version, configuration } = (await ask('GET /')).body
     expect(version).to.match(/^3\.\d+\.\d+$/)
     expect(configuration).to.include({ database: 'postgres', router_flavor: 'traditional_compatible' })
@@ -597,7 +597,7 @@ describe("Kong 3's Admin API", () => {
     expect((await ask('GET /status')).status).to.equal(200)
   })
 
-  it('describes itself in a valid document', async () => {
+  it('describes itself in a valid OpenAPI document', async () => {
     const { body } = await ask('GET /openapi.json')
     expect(await new Validator().validate(body)).to.deep.equal({ valid: true })
   })
@@ -635,7 +635,7 @@ describe('concurrent requests for one row', () => {
     ['PUT', '/services/put', [200, 200, 200]],
     ['POST', '/services', [201, 409, 409]],
   ] as const)
-    it(`take turns with ${method}, so that their inserts cannot deadlock`, async () => {
+    it(`are serialized for ${method}, so that their inserts cannot deadlock`, async () => {
       gate = Promise.withResolvers()
       const body = new URLSearchParams({ name: 'posted', host: 'a.test' })
       const answers = Promise.all(statuses.map(() => fetch(origin + path, { method, body })))

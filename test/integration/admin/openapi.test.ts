@@ -1,5 +1,5 @@
-// The specification against the Admin API: what it says there is, is there, and what it says is taken is
-// taken.
+// Compares the OpenAPI specification with the Admin API: every documented endpoint exists, and every
+// documented input is accepted.
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js'
 import formats from 'ajv-formats'
@@ -14,7 +14,10 @@ import { certificate, certificateKey } from '../../support/network/certificate.t
 
 type Schema = JsonObject
 
-/** What no shipped plugin has: a pattern, words in a list, tables of fixed and of free attributes. */
+/**
+ * Field types that no shipped plugin has: a pattern, a list of enum values, and tables with fixed and with
+ * free attributes.
+ */
 const every = definePlugin({
   name: 'every-kind',
   phases: {},
@@ -37,7 +40,7 @@ describe('/openapi.json', () => {
   // biome-ignore lint/suspicious/noExplicitAny: a document of many shapes
   let spec: any
   let ajv: Ajv2020
-  /** Takes text for what it stands for, as the Admin API does in forms. */
+  /** Coerces strings to the schema's types, as the Admin API does for forms. */
   let ajvOfForms: Ajv2020
   const compiled = new Map<string, ValidateFunction>()
 
@@ -53,7 +56,7 @@ describe('/openapi.json', () => {
   })
   after(() => admin.stop())
 
-  /** @param pointer  of a schema in the document, its parts in order */
+  /** @param pointer  the segments of a schema's JSON pointer in the document */
   const validator = (...parts: readonly string[]): ValidateFunction => {
     const pointer = parts.map((part) => part.replaceAll('~', '~0').replaceAll('/', '~1')).join('/')
     const known = compiled.get(pointer) ?? ajv.compile({ $ref: `spec#/${encodeURI(pointer)}` })
@@ -68,7 +71,7 @@ describe('/openapi.json', () => {
     )
   }
 
-  /** Holds an answer against what the operation says of it. */
+  /** Validates a response against the specification of its operation. */
   const expectDescribed = (method: string, path: string, reply: Reply) => {
     const what = `${method} ${path} ${reply.status}`
     const answer = spec.paths[path][method].responses[reply.status]
@@ -204,7 +207,7 @@ describe('/openapi.json', () => {
       application = (await admin.json('POST', '/consumers/owner/oauth2', body)).body.id
     })
 
-    /** Collections, each with the alternatives that a new row has. */
+    /** The collections, each with the alternative forms of a new row. */
     const collections = () =>
       Object.keys(spec.paths)
         .filter((path) => spec.paths[path].post && spec.paths[path].put)
@@ -230,18 +233,18 @@ describe('/openapi.json', () => {
       'application/json',
       'schema',
     ]
-    /** A token is of an application; no other row needs one that it can't be told of by its path. */
+    /** A token belongs to an application. No other row needs a parent that its path cannot specify. */
     const exampleAt = (path: string, schema: Schema): JsonObject => {
       const body = exampleOf(schema) as JsonObject
       return path === '/oauth2_tokens' ? { ...body, credential_id: application } : body
     }
 
-    /** What the path says goes, whatever a body says. */
+    /** Values in the path take precedence over those in the body. */
     const isDecided = (path: string, name: string) =>
       (path.startsWith('/apis/') && name === 'api_id') ||
       (path.startsWith('/consumers/') && name === 'consumer_id')
 
-    /** Makes a row, looks at it in every way, changes it, replaces it, and removes it. */
+    /** Creates a row, reads it in every way, changes it, replaces it, and deletes it. */
     const live = async (path: string, url: string, body: JsonObject, encoding: 'json' | 'form') => {
       const send = sendAs(admin, encoding)
       const made = await send('POST', url, body)
@@ -253,7 +256,7 @@ describe('/openapi.json', () => {
       const item = `${url}/${made.body.id}`
       expectDescribed('patch', itemPath, await send('PATCH', item, body))
       if (encoding === 'form') {
-        // What is asked without a body is the same.
+        // Requests without a body are the same for each encoding.
         await admin.delete(item)
         return made.body as JsonObject
       }
@@ -309,11 +312,11 @@ describe('/openapi.json', () => {
       }
     })
 
-    it('describes which bodies the API refuses @slow', async () => {
+    it('describes which bodies the API rejects @slow', async () => {
       let tried = 0
       for (const { path, url, schema } of collections()) {
         const body = exampleAt(path, schema)
-        for (const { at, value } of faultsIn(schema, body)) {
+        for (const { at, value } of violationsOf(schema, body)) {
           if (isDecided(path, at[0] as string)) continue
           const wrong = replaced(body, at, value)
           const what = `${url} ${at.join('.')} = ${JSON.stringify(value)}`
@@ -321,7 +324,7 @@ describe('/openapi.json', () => {
           const reply = await admin.json('POST', url, wrong)
           expect(reply.status, `${what}: ${reply.text}`).equal(400)
           expectDescribed('post', path, reply)
-          // A plugin that is none has no table by which anything could be named.
+          // An unknown plugin has no schema whose fields an error could refer to.
           if (at[0] !== 'name' || !path.endsWith('plugins')) {
             expect(
               Object.keys(reply.body).some((name) => name.startsWith(at.join('.'))),
@@ -336,10 +339,10 @@ describe('/openapi.json', () => {
   })
 })
 
-/** No specification should have an example of these that passes: somebody would use it. */
+/** The specification must have no valid example of these fields, since somebody would use it. */
 const pems: Record<string, string> = { cert: certificate, key: certificateKey }
 
-/** A value that a schema allows: what it asks for, and what it gives examples of. */
+/** Returns a value that the schema allows, with the required properties and those that have examples. */
 function exampleOf(schema: Schema, name = 'x'): Json {
   const {
     examples,
@@ -380,14 +383,14 @@ function exampleOf(schema: Schema, name = 'x'): Json {
   }
 }
 
-interface Fault {
+interface Violation {
   readonly at: readonly string[]
-  /** Undefined: it is left out. */
+  /** Undefined omits the property. */
   readonly value: Json | undefined
 }
 
-/** One for each thing that `schema` asks for, of a body that is right. */
-function faultsIn(schema: Schema, body: JsonObject, at: readonly string[] = []): Fault[] {
+/** Returns one violation for each constraint of `schema`, derived from a valid body. */
+function violationsOf(schema: Schema, body: JsonObject, at: readonly string[] = []): Violation[] {
   const { properties = {}, required = [] } = schema as {
     properties?: Record<string, Schema>
     required?: string[]
@@ -396,17 +399,17 @@ function faultsIn(schema: Schema, body: JsonObject, at: readonly string[] = []):
     .filter((name) => !holdsTables(properties[name] as Schema))
     .map((name) => ({ at: [...at, name], value: undefined }))
   const unknown = { at: [...at, 'no_such_attribute'], value: 'x' }
-  const wrong = Object.entries(properties).flatMap(([name, inner]): Fault[] => {
+  const wrong = Object.entries(properties).flatMap(([name, inner]): Violation[] => {
     const here = [...at, name]
     const values = wrongValues(inner).map((value) => ({ at: here, value }))
     if (!inner.properties) return values
     const held = isObject(body[name]) ? body[name] : {}
-    return [...values, ...faultsIn(inner, held, here)]
+    return [...values, ...violationsOf(inner, held, here)]
   })
   return [...missing, unknown, ...wrong]
 }
 
-/** A table that is missing is told by what is missing in it. */
+/** A missing table is reported by its missing fields. */
 function holdsTables({ properties }: Schema): boolean {
   return properties !== undefined
 }

@@ -1,4 +1,4 @@
-// A placeholder that nobody has filled does not become a secret through the Admin API.
+// A placeholder that was never filled in does not become a secret through the Admin API.
 import { expect } from 'chai'
 import { readGateway } from '../../../src/admin/declarative/declarative.ts'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -37,7 +37,7 @@ describe('a placeholder as a secret in the Admin API', () => {
     return { status: response.status, warning: response.headers.get('x-troop-warning'), body }
   }
 
-  it('is refused with the name of the field in each kind of credential', async () => {
+  it('is rejected in each kind of credential, with the name of the field', async () => {
     const { body: client } = await send('POST /consumers/bob/oauth2', { name: 'app' })
     const cases: [line: string, field: string, others: JsonObject][] = [
       ['POST /consumers/bob/key-auth', 'key', {}],
@@ -55,7 +55,7 @@ describe('a placeholder as a secret in the Admin API', () => {
     }
   })
 
-  it('is refused in a plugin that lets callers in by it, also where a row is only checked', async () => {
+  it('is rejected in a plugin that authenticates callers with it, also when a row is only validated', async () => {
     for (const line of ['POST /plugins', 'POST /schemas/plugins/validate']) {
       const { status, body } = await send(line, { name: 'session', config: { secret: braced('X') } })
       expect([status, body.fields], line).deep.equal([400, { config: { secret: refusal } }])
@@ -68,7 +68,7 @@ describe('a placeholder as a secret in the Admin API', () => {
     expect(await send('PATCH /jwts/unused', { algorithm: 'HS256' })).include({ status: 400 })
   })
 
-  it('gets a warning without its text if it may be a real secret', async () => {
+  it('gets a warning that omits the value if it may be a real secret', async () => {
     const warning = 'key: this looks like a placeholder, but it is used literally as the secret'
     for (const key of doubtful)
       expect(await send('POST /consumers/bob/key-auth', { key }), key).include({ status: 201, warning })

@@ -5,7 +5,7 @@ import { startGatewayAdminOnPostgres } from '../../support/admin/gateway-admin.t
 import { send } from '../../support/node/node-process.ts'
 
 describe('a plugin that compiles its configuration @slow', () => {
-  it('first does so outside of the transaction, also for a PATCH of another field', async () => {
+  it('compiles it first outside of the transaction, also for a PATCH of another field', async () => {
     let transactions = 0
     let calls: [config: JsonObject, transactions: number][] = []
     const compile = async (config: JsonObject) => {

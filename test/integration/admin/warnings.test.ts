@@ -1,4 +1,4 @@
-// Values that are valid but doubtful are stored, and their author hears of them.
+// Valid but suspicious values are stored, and their author gets a warning.
 import { expect } from 'chai'
 import { readGateway } from '../../../src/admin/declarative/declarative.ts'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -20,7 +20,7 @@ const abilities: NodeAbilities = {
     references.map(() => ({ code: 'reference-unresolved', message: 'gw2 lacks it', hint: 'add it' })),
 }
 
-describe('a doubtful value', () => {
+describe('a valid but suspicious value', () => {
   let admin: GatewayAdmin
   before(async () => {
     admin = await startGatewayAdminOnPostgres({ plugins, abilities })
@@ -34,14 +34,14 @@ describe('a doubtful value', () => {
       body: JSON.stringify({ name: 'words', config: { words } }),
     })
 
-  it('is stored, and named in X-Troop-Warning', async () => {
+  it('is stored, and reported in X-Troop-Warning', async () => {
     const response = await put(['calm', 'hey!'])
     expect(response.status).to.equal(200)
     expect(response.headers.get('x-troop-warning')).to.equal('config.words[1]: hey! is loud')
     expect((await put(['calm'])).headers.has('x-troop-warning')).to.equal(false)
   })
 
-  it('can be a protocol of routes that no node serves', async () => {
+  it('is reported for a route protocol that no node serves', async () => {
     const post = (fields: string) =>
       fetch(`${admin.origin}/routes`, { method: 'POST', body: new URLSearchParams(fields) })
     const { status, headers } = await post('protocols=tcp&protocols=udp&destinations[1].port=9000')
@@ -53,7 +53,7 @@ describe('a doubtful value', () => {
     expect((await post('paths=/a')).headers.has('x-troop-warning')).to.equal(false)
   })
 
-  it('can be a plugin that closes stream routes, or that runs on requests against its protocols', async () => {
+  it('is reported for a plugin that blocks stream routes, or that runs on requests despite its protocols', async () => {
     const post = async (path: string, fields: string) => {
       const response = await fetch(admin.origin + path, { method: 'POST', body: new URLSearchParams(fields) })
       expect(response.status, await response.text()).to.equal(201)
@@ -71,12 +71,12 @@ describe('a doubtful value', () => {
       .and.match(/so (each of the routes|route) .*db.* closes them/)
   })
 
-  it('does not push the nodes that cannot run the row out of the header', async () => {
+  it('does not displace the warning about nodes that cannot run the row from the header', async () => {
     const { headers } = await put([...Array(10).fill('hey!'), '{vault://env/word}'])
     expect(headers.get('x-troop-warning')).to.include('gw2 lacks it')
   })
 
-  it('is escaped and bounded in the header', async () => {
+  it('is escaped and truncated in the header', async () => {
     const escaped = await put(['東\r\n!'])
     expect(escaped.headers.get('x-troop-warning')).to.equal('config.words[0]: \\u6771\\u000d\\u000a! is loud')
     const many = await put(Array.from({ length: 100 }, () => '!'.repeat(1000)))
@@ -84,7 +84,7 @@ describe('a doubtful value', () => {
     expect(many.headers.get('x-troop-warning')).to.have.length.below(3500)
   })
 
-  it('is a warning with its line at each place in a file', async () => {
+  it('gets a warning with its line number wherever it occurs in a file', async () => {
     const service = (name: string) =>
       `- name: ${name}\n  host: h\n  plugins:\n  - name: words\n    config:\n      words: [hey!]\n`
     const bytes = Buffer.from(`_format_version: "3.0"\nservices:\n${service('a')}${service('b')}`)

@@ -13,7 +13,7 @@ import { testDatabase } from '../../support/datastore/postgres.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 
 describeWithKeyring('round trips of a write to Postgres', (keys) => {
-  it('stay at their number for each kind of write @slow', async () => {
+  it('do not exceed the expected number for each kind of write @slow', async () => {
     await using releases = new AsyncDisposableStack()
     const use = <T extends { stop(): Promise<unknown> }>(part: T) =>
       releases.adopt(part, async () => void (await part.stop()))

@@ -3,7 +3,7 @@ import { skipWithout } from '../../support/programs/program.ts'
 import { runModule } from '../../support/programs/run-module.ts'
 
 describe('the allocator', () => {
-  it('gives back the free blocks between blocks in use @slow', async function () {
+  it('returns the free blocks between used blocks to the OS @slow', async function () {
     if (!('glibcVersionRuntime' in (process.report.getReport() as { header: object }).header))
       skipWithout(this, 'glibc')
     const { stdout } = await runModule(

@@ -59,7 +59,7 @@ describe('the temporary file for bodies', () => {
       () => new ContainerMemory().read(),
     )
 
-  it('is used on a tmpfs, within the memory', async function () {
+  it('is also used on a tmpfs, within the memory limit', async function () {
     if (!existsSync('/dev/shm')) this.skip()
     const own = await mkdtemp('/dev/shm/troop-blocks-')
     try {

@@ -22,7 +22,7 @@ describe('a lock across containers', () => {
 
   const acquire = async () => (await ContainerLock.acquire(path)) ?? expect.fail('the lock is held')
 
-  it('goes to exactly one of many callers, while others test it @slow', async () => {
+  it('is granted to exactly one of many callers, while others check it @slow', async () => {
     for (let round = 0; round < 5; round++) {
       // In odd rounds, a killed holder has left its file.
       if (round % 2 === 1) await (await acquire()).close()
@@ -36,7 +36,7 @@ describe('a lock across containers', () => {
     }
   })
 
-  it('stays when its holder reads the file', async () => {
+  it('is kept when its holder reads the file', async () => {
     const lock = await acquire()
     await readFile(path)
     expect(await lockHolder(path)).to.deep.equal({
@@ -47,7 +47,7 @@ describe('a lock across containers', () => {
     await lock.release()
   })
 
-  it('knows a holder on this machine that sees another boot id, and one on another machine', async () => {
+  it('recognises a holder on this machine that sees another boot id, and one on another machine', async () => {
     const lock = await acquire()
     const bootId = (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()
     const place = (await readFile(path, 'utf8')).replaceAll(bootId, 'unknown')

@@ -1,4 +1,4 @@
-// The node's own log on a disk that is full: /dev/full takes nothing.
+// The node's own log on a disk that is full: every write to /dev/full fails.
 import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -19,7 +19,7 @@ describe('log output of a node', () => {
 
   afterEach(() => rm(directory, { recursive: true, force: true }))
 
-  /** The disk has room again, and the file is begun anew. */
+  /** Frees the disk, and starts a new file. */
   async function makeRoom(log: LogFile): Promise<void> {
     await rm(path)
     log.reopen()

@@ -10,7 +10,7 @@ import { runModule } from '../../support/programs/run-module.ts'
 import { connect } from '../../support/proxy/raw-http.ts'
 import { nextEvent } from '../../support/wait.ts'
 
-describe('private parts of Node', () => {
+describe('private Node APIs that Troop relies on', () => {
   it('counts the accepted part of an unfinished write', async () => {
     using connection = await connectTo(createServer())
     const { accepted } = connection
@@ -30,7 +30,7 @@ describe('private parts of Node', () => {
     expect(String(await nextEvent(accepted, 'data'))).to.equal('no request')
   })
 
-  it('reads an open connection in place', async () => {
+  it('reads an open connection into a shared buffer', async () => {
     using connection = await connectTo(createServer())
     const { accepted, client } = connection
     const read = Promise.withResolvers<string>()
@@ -58,7 +58,7 @@ describe('private parts of Node', () => {
     expect(Number(stdout)).to.be.above(29_000_000)
   })
 
-  it('collects in steps, without a warning @slow', async () => {
+  it('collects garbage incrementally, without a warning @slow', async () => {
     const ran = await runModule(`import { ownHeap } from 'src/base/node-internals/thread-heap.ts'
       const alive = setInterval(() => {}, 1000)
       const garbage = new WeakRef({})
@@ -68,7 +68,7 @@ describe('private parts of Node', () => {
     expect(ran).to.deep.equal({ stdout: 'undefined\n', stderr: '' })
   }).timeout(120_000)
 
-  it('collects earlier while it saves memory @slow', async () => {
+  it('collects garbage earlier in memory-saving mode @slow', async () => {
     const ran = await runModule(
       `import { getHeapStatistics } from 'node:v8'
        import { saveMemory } from 'src/base/node-internals/thread-heap.ts'
@@ -90,7 +90,7 @@ describe('private parts of Node', () => {
     expect(saving / usual).to.be.within(0.1, 0.9)
   })
 
-  it('reaches the object of a tick', async () => {
+  it('gets the internal object of a process.nextTick callback', async () => {
     const { promise, resolve } = Promise.withResolvers<object>()
     const callback = () => resolve(executionAsyncResource())
     process.nextTick(callback)

@@ -13,7 +13,9 @@ import { nextEvent } from '../../support/wait.ts'
 const processes = 6
 const rounds = 25
 
-/** Claims the path that it is sent, says whether it won, and gives it up when told `release`. */
+/**
+ * A script that tries to lock the path that it receives, reports whether it won, and unlocks it on `release`.
+ */
 const claimant = `
   import { PidLockFile } from './src/base/os/pid-lock-file.ts'
   import { systemRandom } from './src/base/random.ts'

@@ -14,7 +14,7 @@ import { findNodePid, type WorkingDir, workingDirAt } from '../../../src/node/ho
 
 const nobody = 65534
 
-describe('a pid that a process of root has taken', () => {
+describe('a stale pid that a root process has reused', () => {
   let dir: WorkingDir
   let stranger: ChildProcess
 
@@ -36,7 +36,7 @@ describe('a pid that a process of root has taken', () => {
     await rm(dir.path, { recursive: true })
   })
 
-  it('does not hold the pid file of another user', async () => {
+  it("does not count as the holder of another user's pid file", async () => {
     process.seteuid?.(nobody)
     await writeFile(dir.pidFile, `${stranger.pid}\n`)
     expect(await lockHolderPid(dir.pidFile)).to.equal(undefined)
@@ -45,7 +45,7 @@ describe('a pid that a process of root has taken', () => {
     await lock?.release()
   })
 
-  it('counts as a node only while the directory is locked, although root has made the pid file @slow', async () => {
+  it('counts as a node only while the directory is locked, although root has created the pid file @slow', async () => {
     await writeFile(dir.pidFile, `${stranger.pid}\n`)
     process.seteuid?.(nobody)
     const lock = await ContainerLock.acquire(dir.lockFile)
@@ -57,7 +57,7 @@ describe('a pid that a process of root has taken', () => {
     await files.release()
   })
 
-  it('is not the embedded server of another user', async () => {
+  it("is not mistaken for another user's embedded Postgres", async () => {
     process.seteuid?.(nobody)
     await writeFile(pidFileIn(dir.path), `${stranger.pid}\n`)
     expect(await hasStalePid(dir.path)).to.equal(true)

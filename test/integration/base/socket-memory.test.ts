@@ -15,7 +15,7 @@ import { ScriptedMemory, type usedMbOf } from '../../support/base/scripted-memor
 import { skipWithout } from '../../support/programs/program.ts'
 import { until } from '../../support/wait.ts'
 
-describe('the sockets of a worker without memory', () => {
+describe('the sockets of a worker that is out of memory', () => {
   let releases: DisposableStack
   let clock: ManualClock
   let memory: ScriptedMemory
@@ -37,7 +37,7 @@ describe('the sockets of a worker without memory', () => {
     return { client, accepted }
   }
 
-  it('are not read while the brake holds, and lose nothing', async () => {
+  it('are not read while reads are throttled, and lose no data', async () => {
     const [braked, free] = [await connectPair(), await connectPair()]
     const brake = new ReadThrottle(clock)
     memory.track(braked.accepted)
@@ -51,13 +51,13 @@ describe('the sockets of a worker without memory', () => {
     clock.advance(sweepMs)
     expect(String(await arrival)).to.equal('first')
 
-    // The use has not grown since, so the brake stays off.
+    // Memory use has not grown since, so reads are not throttled.
     brake.update(memory)
     braked.client.write('third')
     expect(String(await once(braked.accepted, 'data'))).to.equal('third')
   })
 
-  it('are read on while another program grows', async () => {
+  it("are still read while another program's memory grows", async () => {
     const { client, accepted } = await connectPair()
     const brake = new ReadThrottle(clock)
     memory.track(accepted)
@@ -72,7 +72,7 @@ describe('the sockets of a worker without memory', () => {
     expect(String(await once(accepted, 'data'))).to.equal('first')
   })
 
-  it('are read on while the use rebounds from draining socket buffers', async () => {
+  it('are still read while memory use rebounds from draining socket buffers', async () => {
     const { client, accepted } = await connectPair()
     const brake = new ReadThrottle(clock)
     memory.track(accepted)
@@ -88,7 +88,7 @@ describe('the sockets of a worker without memory', () => {
     expect(String(await once(accepted, 'data'))).to.equal('first')
   })
 
-  describe('with the buffers of the kernel', () => {
+  describe('with kernel socket buffers', () => {
     before(function () {
       if (!loadLibc() || !execFileSync('sh', ['-c', 'command -v ss || true']).length)
         skipWithout(this, 'glibc and ss')
@@ -99,7 +99,7 @@ describe('the sockets of a worker without memory', () => {
       return Number(/\brb(\d+)/.exec(listing)?.[1]) === 65_536
     }
 
-    it('get narrow buffers only under pressure, beginning with those that hold the most', async () => {
+    it('get smaller buffers only under memory pressure, beginning with those that hold the most', async () => {
       const [paused, quiet, later] = [await connectPair(), await connectPair(), await connectPair()]
       const sockets = [paused.accepted, quiet.accepted]
       const squeeze = new SocketBufferLimiter(clock, 1, () => 0)
@@ -120,7 +120,7 @@ describe('the sockets of a worker without memory', () => {
       expect(isNarrow(later.accepted)).to.equal(true)
     })
 
-    it('get narrow buffers early if the awaited responses would not fit', async () => {
+    it('get smaller buffers early if the awaited responses would not fit', async () => {
       const { accepted } = await connectPair()
       memory.track(accepted)
       memory.next.socketBytes = 50 * 2 ** 20
@@ -132,7 +132,7 @@ describe('the sockets of a worker without memory', () => {
       expect([100, 1000].map(narrowWith)).to.deep.equal([false, true])
     })
 
-    it('get narrow buffers early if many have begun to queue data, but not for idle ones', async () => {
+    it('get smaller buffers early if many have begun to queue data, but not for idle sockets', async () => {
       const [paused, quiet] = [await connectPair(), await connectPair()]
       const narrowWith = (workers: number) => {
         new SocketBufferLimiter(clock, workers, () => 0).update(memory)
@@ -147,7 +147,7 @@ describe('the sockets of a worker without memory', () => {
       expect([12, 400].map(narrowWith)).to.deep.equal([false, true])
     })
 
-    it('keep their buffers if those are not what fills the budget', async () => {
+    it('keep their buffers if those are not what fills the memory budget', async () => {
       const { accepted } = await connectPair()
       memory.track(accepted)
       memory.enter('critical')
@@ -166,8 +166,8 @@ describe('the sockets of a worker without memory', () => {
   })
 })
 
-describe('the response cache of a node without memory', () => {
-  it('returns its pages, and stores values again afterwards', function () {
+describe('the response cache of a node that is out of memory', () => {
+  it('releases its memory pages, and stores values again afterwards', function () {
     if (!loadLibc()) skipWithout(this, 'glibc')
     const buffer = sharedCacheBuffer(2 ** 20)
     const cache = new SharedCache(buffer)

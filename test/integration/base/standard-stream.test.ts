@@ -1,4 +1,4 @@
-// Lines on the standard output of a process, for each kind of output. Standard error leads to the same
+// Lines on the standard output of a process, for each kind of output. Standard error goes to the same
 // reader.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -40,7 +40,7 @@ describe('lines on standard output', function () {
     return {
       stdout: child.stdout as Readable,
       queued: () => until(() => told.includes('queued')),
-      /** Size of the output file before the first turn of the event loop. */
+      /** Size of the output file before the first iteration of the event loop. */
       writtenAtOnce: () => Number(/written (\d+)/.exec(told)?.[1]),
       /** Resolves with the number of dropped lines. */
       async ended(): Promise<number> {
@@ -67,7 +67,7 @@ describe('lines on standard output', function () {
 
   const expectAllLines = (output: string) => expect(linesOf(output)).deep.equal(allLines)
 
-  it('stay whole on a pipe that is read late, also if it belongs to another user @slow', async () => {
+  it('stay intact on a pipe that is read late, also if it belongs to another user @slow', async () => {
     const { reader, writer } = await openPipe()
     const child = launch(`${program} wait ${process.getuid?.() === 0 ? nobody : ''}`, writer)
     await child.queued()
@@ -75,14 +75,14 @@ describe('lines on standard output', function () {
     expect(await child.ended()).equal(0)
   })
 
-  it('stay whole on a socket that is read late, as under systemd @slow', async () => {
+  it('stay intact on a socket that is read late, as under systemd @slow', async () => {
     const child = launch(`${program} wait`, 'pipe')
     await child.queued()
     expectAllLines(await text(child.stdout))
     expect(await child.ended()).equal(0)
   })
 
-  it('stay whole on a terminal that is read late @slow', async function () {
+  it('stay intact on a terminal that is read late @slow', async function () {
     if (process.platform !== 'linux' || !findProgram('script')) this.skip()
     const { reader, writer } = await openPipe()
     const child = launch(`script -qec "${program} wait" /dev/null`, writer)
@@ -91,7 +91,7 @@ describe('lines on standard output', function () {
     expect(await child.ended()).equal(0)
   })
 
-  it('do not wait for a file, nor overwrite each other in one that was not opened for appending', async () => {
+  it('are written to a file without waiting, and do not overwrite each other if it was not opened for appending', async () => {
     const path = join(directory, 'output')
     const child = launch(`${program} wait`, openSync(path, 'w'))
     expect(await child.ended()).equal(0)
@@ -100,7 +100,7 @@ describe('lines on standard output', function () {
     expect(child.writtenAtOnce()).below(output.length / 2)
   })
 
-  it('do not hold up a stop if they are never read, and are counted @slow', async () => {
+  it('do not delay shutdown if they are never read, and are counted as dropped @slow', async () => {
     const { reader, writer } = await openPipe()
     const dropped = await launch(`${program} stop`, writer).ended()
     const begun = (await read(reader)).split('\n').filter((line) => line.startsWith('r'))
@@ -108,7 +108,7 @@ describe('lines on standard output', function () {
     expect(dropped + begun.length).equal(rounds * requestLines.length)
   })
 
-  it('are counted if the reader is gone @slow', async () => {
+  it('are counted as dropped if the reader has disconnected @slow', async () => {
     const { reader, writer } = await openPipe()
     closeSync(reader)
     expect(await launch(`${program} stop`, writer).ended()).equal(rounds * requestLines.length)

@@ -72,7 +72,10 @@ describe('consistency check on Postgres', () => {
 
   const idOf = ({ row }: { row: Row }) => row.id as string
 
-  /** An API with a plugin, a consumer with a key; all of it looked up on the worker, and absences too. */
+  /**
+   * Creates an API with a plugin and a consumer with a key. The worker looks all of them up, and some missing
+   * rows too.
+   */
   async function populated() {
     const apiId = idOf(
       await insertRow(store, api, { name: 'a', request_host: 'a.com', upstream_url: 'http://up' }),
@@ -161,7 +164,7 @@ describe('consistency check on Postgres', () => {
       writing = false
     }
     const lookUp = async () => {
-      // What is in memory is answered in the same tick: others must have a turn.
+      // Cached lookups resolve in the same tick, so the loop must yield to other tasks.
       for (; writing; await parts.clock.sleep(1)) await look(apiId, consumerId)
     }
     const audit = async () => {

@@ -19,7 +19,7 @@ import { until } from '../../support/wait.ts'
 
 const byKey = keyauthCredential.lookups[0]
 
-/** What Postgres could hold under another spelling, and text that is spelled in some way of its own. */
+/** Values that Postgres could store under another spelling, and strings with unusual spellings. */
 const oddKeys = ['Case', 'a:b%', 'é', 'e\u0301', '🙂', ' blank ', '', "'", '\\', 'ﬀ', 'x'.repeat(2000)]
 
 describe('key filter on Postgres', () => {
@@ -90,7 +90,7 @@ describe('key filter on Postgres', () => {
     await follower.waitForPosition(position, 10_000)
   }
 
-  it('answers a flood of unknown keys without a query, and finds every stored key', async () => {
+  it('rejects a flood of unknown keys without a query, and finds every stored key', async () => {
     await insertMany('before ', 1050)
     for (const key of oddKeys) await insertRow(store, keyauthCredential, { consumer_id: consumerId, key })
     await follower.start()
@@ -104,7 +104,7 @@ describe('key filter on Postgres', () => {
     expect(finds).to.equal(oddKeys.length + 2)
   })
 
-  it('asks for the pages of all tables at once, and shares the rows of a read between them @slow', async () => {
+  it('requests the pages of all tables at once, and divides the row limit of a read between them @slow', async () => {
     await insertMany('k ', 120)
     await test.query(`insert into jwt_secrets (consumer_id, key, secret) values ($1, 'issuer', 's')`, [
       consumerId,
@@ -146,7 +146,7 @@ describe('key filter on Postgres', () => {
     expect(finds).to.equal(rows.length)
   })
 
-  it('removes keys of a cascade, and adds those of a restore @slow', async () => {
+  it('removes the keys of a cascading delete, and adds the keys of a restore @slow', async () => {
     await insertMany('k ', 250)
     await follower.start()
     await inUse()
@@ -155,7 +155,7 @@ describe('key filter on Postgres', () => {
     expect(catalog.filter.keys).to.equal(0)
     expect(await find('k 7')).to.equal(null)
     expect(finds).to.equal(0)
-    // As pg_restore does: no trigger fires, and the last step tells every node to forget all.
+    // As pg_restore does: no trigger fires, and the last step makes every node clear its caches.
     consumerId = String((await insertRow(store, consumer, { username: 'eve' })).row.id)
     await test.query('alter table keyauth_credentials disable trigger user')
     await insertMany('restored ', 5)

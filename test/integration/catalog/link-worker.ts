@@ -1,5 +1,5 @@
-// A worker thread that looks things up as fast as it can, and counts answers older than what its agent has
-// said to be applied. Started by worker-link.test.ts.
+// A worker thread that does lookups as fast as it can, and counts results that are older than the position
+// that its agent (the main thread) has reported as applied. Started by worker-link.test.ts.
 import { parentPort, workerData } from 'node:worker_threads'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
@@ -13,12 +13,12 @@ export interface Report {
   readonly stale: number
   readonly fromMemory: number
   readonly changesSeen: number
-  /** Keys that no row has, known without asking. */
+  /** The number of unknown keys that were recognised without a query. */
   readonly absences: number
 }
 
 const { end, shared, index } = workerData as { end: LinkEnd; shared: SharedArrayBuffer; index: number }
-/** At 0, what is applied; then for each worker how often it has looked something up. */
+/** Index 0 holds the applied position. The following slots hold each worker's number of lookups. */
 const progress = new Int32Array(shared)
 const projection = new RecordingProjection()
 const count = { lookups: 0, stale: 0, fromMemory: 0 }
@@ -41,7 +41,7 @@ function check(least: number, found: Row | null | undefined): void {
 
 await catalog.ready
 parentPort?.postMessage('ready')
-// -1 is the end. Now and then the loop lets messages come by themselves, as an idle worker would.
+// -1 signals the end. The loop sometimes yields, so that messages arrive on their own, as in an idle worker.
 for (let turn = 0; Atomics.load(progress, 0) >= 0; turn++) {
   const least = Atomics.load(progress, 0)
   const row = catalog.view().one(credential, byKey, 'k')

@@ -19,7 +19,7 @@ import { until } from '../../support/wait.ts'
 
 const tables = loggedOf(shippedTables).filter(({ lookups }) => lookups.length > 0)
 const ids = ['0', '5', '9', 'a', 'f'].map((digit) => `${digit.repeat(8)}-0000-4000-8000-000000000000`)
-/** Texts that look alike, or like parts of a cache key, or like numbers. */
+/** Strings that look alike, or like parts of a cache key, or like numbers. */
 const texts = ['a', 'A', '', '%', 'a:%', "é'🙂", '1', '01']
 
 describe('local copy of Postgres', () => {
@@ -53,7 +53,7 @@ describe('local copy of Postgres', () => {
       .find(keyauthCredential, keyauthCredential.lookups[0], [key])
       .then(({ value }) => (value as Row | null)?.key ?? null, codeOf)
 
-  it('answers every shipped lookup as Postgres does, after writes during and after the fill @slow', async () => {
+  it('returns the same result as Postgres for every shipped lookup, after writes during and after the fill @slow', async () => {
     const rows = await RandomRows.open(test)
     const rounds = fc.sample(
       fc.array(fc.array(fc.nat(), { minLength: 8, maxLength: 8 }), { minLength: 300, maxLength: 300 }),
@@ -85,7 +85,7 @@ describe('local copy of Postgres', () => {
     expect(node.copy.status).to.include({ state: 'complete', differences: 0 })
   })
 
-  it('answers the lookup during which the connection to Postgres breaks @slow', async () => {
+  it('serves the lookup during which the connection to Postgres breaks @slow', async () => {
     await addKeys(3)
     node = new CopyNode(database, folder)
     await node.start()
@@ -103,7 +103,7 @@ describe('local copy of Postgres', () => {
     expect([await find('k1'), await find('other'), proxy.bytes]).to.deep.equal(['k1', null, bytes])
   })
 
-  it('gives the next run all that was applied before the stop @slow', async () => {
+  it('keeps everything that was applied before a stop for the next start @slow', async () => {
     await addKeys(2500)
     node = new CopyNode(database, folder)
     await node.start()
@@ -131,7 +131,7 @@ describe('local copy of Postgres', () => {
     await until(() => node.copy.completeId !== undefined)
   })
 
-  it('is not needed for a key that the read replica has while the primary is away', async () => {
+  it('is not needed for a key that the read replica has while the primary is unreachable', async () => {
     await addKeys(3)
     await database.stop()
     database = openDatabase(test, { port: proxy.port, readUrl: `postgres://${test.host}:${test.port}` })
@@ -173,7 +173,7 @@ class RandomRows {
     return new RandomRows(test, new Set(columns.map(({ name }) => name)))
   }
 
-  /** @param steps  each is a list of random numbers, and makes one write */
+  /** @param steps  each is a list of random numbers, and describes one write */
   async write(steps: readonly (readonly number[])[]): Promise<void> {
     const { host, port, user, password, database } = this.#test
     const client = new pg.Client({ host, port, user, password, database })

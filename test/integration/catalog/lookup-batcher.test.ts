@@ -73,7 +73,7 @@ describe('batched lookups in Postgres', () => {
     await expectSameAsAlone(queriesOf(acls, 'consumer', await ids(owners.name)))
   })
 
-  it('return the rows that are in all lists to each lookup', async () => {
+  it('give each lookup the rows that belong to all lists', async () => {
     await test.query(
       insertNumbered(
         'apis',

@@ -31,7 +31,7 @@ describe('the storage of the local copy', () => {
     })
   }
 
-  it('keeps the entities of a copy and of its successor apart while their commits alternate', async () => {
+  it('keeps the entities of the current copy and of the next copy apart while their commits alternate', async () => {
     const [former, successor] = [statesWith('keys'), statesWith('tokens')]
     await storage.commit(former(1), [])
     await storage.beginNextCopy()

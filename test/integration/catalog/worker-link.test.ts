@@ -24,11 +24,11 @@ const changes = 200
 interface Running {
   readonly worker: Worker
   readonly link: AgentLink
-  /** How often it has looked something up. */
+  /** Returns the number of lookups that the worker has done. */
   lookups(): number
 }
 
-/** Worker number `index`, from 1, once it is seeded. */
+/** Starts worker number `index` (from 1), and resolves once it has its initial snapshot. */
 async function run(catalog: AgentCatalog, shared: SharedArrayBuffer, index: number): Promise<Running> {
   const { agent, worker: end } = openLink()
   const worker = new Worker(new URL('./link-worker.ts', import.meta.url), {
@@ -47,7 +47,7 @@ async function end(running: readonly Running[]): Promise<void> {
 
 const reportOf = async ({ worker }: Running) => (await nextEvent(worker, 'message'))[0] as Report
 
-/** Two workers that look up what is changed under them, until all has been changed. */
+/** Runs two workers that look up rows while those are changed, until all changes are done. */
 async function amongChanges(
   { datastore, follower, catalog }: World,
   load = true,
@@ -55,7 +55,7 @@ async function amongChanges(
   const commit = (revision: number) => {
     const credentialRow = rowOf(2, { key: 'k', revision })
     return datastore.commit(
-      // Now and then the row goes and comes back, so that the key is dropped and must be asked for again.
+      // Sometimes the row is deleted and recreated, so that the key is evicted and must be queried again.
       ...(revision % 10 === 0 ? [remove(credential, credentialRow)] : []),
       create(credential, credentialRow),
       create(plugin, rowOf(3, { name: 'key-auth', api_id: uuid(1), consumer_id: null, revision })),
@@ -76,7 +76,8 @@ async function amongChanges(
       follower.apply()
       Atomics.store(applied, 0, revision)
       await settle()
-      // In bursts, so that changes meet lookups; but not all before a slow worker has made its first one.
+      // Changes come in bursts, so that they overlap with lookups, but not all before a slow worker's first
+      // lookup.
       const least = workers.map((worker) => worker.lookups() + 6)
       while (revision % 3 === 0 && workers.some((worker, n) => worker.lookups() < (least[n] as number))) {
         await settle()
@@ -130,7 +131,7 @@ describe('catalog of worker threads', () => {
     expect(Math.max(...compared), 'entries of both workers were compared').to.be.at.least(2)
   })
 
-  it('removes a worker that ended, and sends its successor a snapshot', async () => {
+  it('removes a worker that has exited, and sends its replacement a snapshot', async () => {
     const { datastore, follower, catalog } = makeWorld()
     datastore.commit(
       create(api, rowOf(1, { revision: 7 })),

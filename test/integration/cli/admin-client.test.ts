@@ -32,12 +32,12 @@ describe('the hint of a command with --admin', () => {
     )
   }
 
-  it('names the scheme that fits the port', async () => {
+  it('suggests the URL scheme that fits the port', async () => {
     expect(await hintFor(addressOf(tls))).to.include(`--admin https://${addressOf(tls)}`)
     expect(await hintFor(`https://${addressOf(plain)}`)).to.include('that port does not use TLS')
   })
 
-  it('says what is wrong with the token, and quotes no part of it', async () => {
+  it('reports what is wrong with the token, and quotes no part of it', async () => {
     const admin = addressOf(plain)
     expect(await hintFor(admin)).to.equal('set TROOP_ADMIN_TOKEN to a token')
     expect(await hintFor(admin, 'hush'))
@@ -73,7 +73,7 @@ describe('a stream of the Admin API', () => {
     return { response: response as ServerResponse, first, read }
   }
 
-  it('ends after three missing heartbeats, and not while they come', async () => {
+  it('ends after three missing heartbeats, and not while heartbeats arrive', async () => {
     const { response, first, read } = await open()
     response.writeHead(200, events).write('event: ready\ndata: {}\n\n')
     expect(await first).to.equal('ready')
@@ -87,7 +87,7 @@ describe('a stream of the Admin API', () => {
     expect(clock.pending).to.equal(0)
   })
 
-  it('names an older node, and a server that sends something else', async () => {
+  it('reports if the node is too old, or if the server sends something else', async () => {
     for (const [status, headers, words] of [
       [404, { Server: 'troop/0.4.0' }, 'its node runs version 0.4.0'],
       [400, { Server: 'troop/0.4.0' }, 'its node runs version 0.4.0'],

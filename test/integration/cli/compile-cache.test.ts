@@ -1,4 +1,4 @@
-// What the program compiles is kept for the next call.
+// The program's compiled code is cached for the next run.
 import { execFile } from 'node:child_process'
 import { readdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -7,7 +7,7 @@ import { expect } from 'chai'
 import { root } from '../../support/sources.ts'
 
 /**
- * Prints the cache in use. Other processes of this checkout write to the same one, so its files tell less.
+ * Prints the cache in use. Other processes of this checkout write to the same one, so its files prove little.
  */
 const observer = `data:text/javascript,
   import module from 'node:module';

@@ -74,7 +74,7 @@ describe('the download of an export', () => {
 })
 
 describe('an export that fails on the node', () => {
-  it('gets an error, and none of the text that was written', async () => {
+  it('gives the client an error, and none of the partial output', async () => {
     const service = {
       async export(_: unknown, write: WriteText) {
         for (let i = 0; i < 50; i++) await write(config.repeat(1000))

@@ -1,4 +1,4 @@
-// The package as npm makes it from a checkout, for a dependency on git as well as for `npm pack`.
+// The package as npm builds it from a checkout, for a dependency on git as well as for `npm pack`.
 import { execFile } from 'node:child_process'
 import { cp, mkdir, mkdtemp, readdir, readFile, realpath, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -40,7 +40,7 @@ describe('npm package', () => {
   })
   after(() => rm(dir, { recursive: true, force: true }))
 
-  it('contains the page and a program that starts, also if npm builds it from git', async () => {
+  it('contains the Admin UI and a program that starts, also if npm builds it from git', async () => {
     const { stdout } = await run(process.execPath, [join(installed, 'dist', 'src', 'bin.js'), 'version'])
     expect(stdout).to.equal(`troop version: ${version}\n`)
     expect(await readdir(join(installed, 'dist', 'page'))).to.include.members(['page.js', 'page.css'])
@@ -61,7 +61,7 @@ describe('npm package', () => {
     expect([...paths, ...sources].filter((path) => /^(\.\.\/)*src\/build\b/.test(path))).to.deep.equal([])
   })
 
-  it('has the manual, without the archive and the pages for those who work on Troop', async () => {
+  it('has the manual, without the archive and the pages for contributors', async () => {
     expect(await readdir(join(installed, 'docs')))
       .to.include('guides')
       .and.not.include('internals')
@@ -74,7 +74,7 @@ describe('npm package', () => {
     expect(await read('dist/LICENSES')).to.not.match(/^(marked|minisearch|highlight\.js) \d/m)
   })
 
-  it('names no path of the machine that has built it', async () => {
+  it('contains no path of the machine that has built it', async () => {
     const paths = await readdir(join(installed, 'dist'), { recursive: true })
     const files = paths.filter((path) => /\.(c?js|map|ts)$/.test(path))
     expect(files).to.include.members(['src/index.d.ts', 'src/testing/testing.d.ts', 'src/bin.js.map'])
@@ -104,7 +104,7 @@ describe('npm package', () => {
     expect(stdout).to.equal('Refusal true\n')
   })
 
-  it("runs a node that outlives a plugin's error, and logs the source files of the stack", async () => {
+  it("runs a node that survives a plugin's error, and logs the source files of the stack", async () => {
     await writeFile(join(dir, 'careless.mjs'), carelessPlugin)
     const datastore = await testDatabase()
     const log = join(dir, 'troop.log')

@@ -1,4 +1,4 @@
-// The program's entry, before any command runs: on whatever system and for whatever user it is started.
+// The program's entry, before any command runs: on whatever system and for whatever user.
 import { type ChildProcess, execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
@@ -14,8 +14,8 @@ interface Ended {
 }
 
 /**
- * Runs `troop` where `change`, a module's text, was run before.
- * @param act  what is done to its process meanwhile
+ * Runs `troop` after preloading `change`, which is the source of a module.
+ * @param act  runs on the process meanwhile
  */
 function troopAfter(
   change: string,
@@ -33,7 +33,7 @@ function troopAfter(
   })
 }
 
-/** As libuv has it for a user that is a number only. */
+/** Simulates libuv's behaviour for a user that has only a numeric id. */
 const withoutEntry = `
   import os from 'node:os'
   import { syncBuiltinESMExports } from 'node:module'
@@ -51,7 +51,7 @@ describe('troop program', () => {
     }
   })
 
-  it('names the required version of Node if started by an older one', async () => {
+  it('reports the required version of Node if started by an older one', async () => {
     const older = `Object.defineProperty(process.versions, 'node', { value: '20.20.2' })`
     const { code, stderr } = await troopAfter(older, ['version'])
     expect(code).to.equal(1)
@@ -60,9 +60,9 @@ describe('troop program', () => {
     )
   })
 
-  it('ends on a signal as process 1, which has no default signal handlers @slow', async () => {
+  it('exits on a signal as process 1, which has no default signal handlers @slow', async () => {
     const asFirst = `Object.defineProperty(process, 'pid', { value: 1 })`
-    // Without an answer, nothing but the signal can end the command.
+    // Without a response, nothing but the signal can end the command.
     const silent = createServer((socket) => socket.resume()).listen(0, '127.0.0.1')
     await once(silent, 'listening')
     const { port } = silent.address() as AddressInfo

@@ -1,4 +1,4 @@
-// The record of a cluster's server, and the nodes that a copied datastore drops.
+// Tests the record of which Postgres server a cluster runs on, and the nodes that a copied datastore drops.
 import { expect } from 'chai'
 import { PostgresIdentity } from '../../../src/cluster/membership/postgres-identity.ts'
 import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
@@ -54,7 +54,7 @@ describe('identity of a datastore', () => {
       where name like 'a\\_%'`)
   }
 
-  it('takes a busy server for no other one', async () => {
+  it('does not mistake a busy server for a different server', async () => {
     const busy = new NoFreeConnection('timed out waiting for a free database connection')
     const primary = database.primary.withPlugin({
       transformQuery: ({ node }) => {
@@ -97,14 +97,14 @@ describe('identity of a datastore', () => {
     expect(instance).to.equal(await registry.instance())
   })
 
-  it('confirms only a claim with its cluster id and one of its nodes', async () => {
+  it("confirms a node's claim to belong to the cluster only with the cluster id and one of its nodes", async () => {
     await registry.leave('stopped', await register('stopped'), 'left')
     expect(await identity.confirms({ cluster, node: 'stopped' })).to.equal(true)
     expect(await identity.confirms({ cluster, node: 'staging' })).to.equal(false)
     expect(await identity.confirms({ cluster: 'staging', node: 'stopped' })).to.equal(false)
   })
 
-  it('lists dropped data planes until they register again, also after a second separation', async () => {
+  it('lists dropped data planes until they register again, also after the datastore is copied a second time', async () => {
     await registerFleet()
     expect(await dropped()).to.deep.equal([])
     await separate()
@@ -117,7 +117,7 @@ describe('identity of a datastore', () => {
     expect(await dropped()).to.deep.equal(['a', 'b'].map(dataPlane))
   })
 
-  it('restores dropped rows as they were, only for a claim of their cluster, and replaces none', async () => {
+  it('restores dropped rows as they were, only for a node of their cluster, and overwrites no row', async () => {
     await registerFleet()
     const before = await test.query(`select * from nodes where name ~ '^(a_|ordinary)' order by name`)
     await separate()

@@ -1,4 +1,4 @@
-// The nodes table: lives, heartbeats and what of them is an event.
+// The nodes table: registrations with their generations, heartbeats, and which changes are logged as events.
 import { expect } from 'chai'
 import { isJoin, nodeChanges } from '../../../src/cluster/membership/joins.ts'
 import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
@@ -42,7 +42,7 @@ describe('node registry', () => {
     )[0]
   const head = async () => (await test.query('select max(position)::int as position from events'))[0].position
   const rowOf = async (name: string) => (await registry.rows()).find((row) => row.name === name)
-  /** Registers, in place of whoever has the name. */
+  /** Registers a node, replacing any node with the same name. */
   const register = async (identity: NodeIdentity): Promise<number> => {
     const row = await rowOf(identity.name)
     const life = await registry.register(identity, row?.life)
@@ -63,7 +63,7 @@ describe('node registry', () => {
     expect((await registry.rows()).map((each) => each.life)).to.deep.equal([again])
   })
 
-  it('registers a node only in place of the generation that the caller names @slow', async () => {
+  it('registers a node only in place of the generation that the caller specifies @slow', async () => {
     const life = await register(node)
     expect(await registry.register(node, undefined)).to.equal(undefined)
     expect(await registry.register(node, life - 1)).to.equal(undefined)
@@ -80,7 +80,7 @@ describe('node registry', () => {
 
   it('records one join when a node returns in its old generation @slow', async () => {
     const life = await register(node)
-    // However many notice it.
+    // One event, however many callers notice the return.
     await Promise.all([1, 2, 3].map(() => registry.rejoin('a', life, 30_000)))
     const changes = nodeChanges(await new PostgresEventLog(database).read(await stampAt(life)).then(eventsOf))
     expect(changes.map(isJoin)).to.deep.equal([true])
@@ -106,7 +106,7 @@ describe('node registry', () => {
     expect(nodes[0]?.lapsesMs).to.be.within(50_000, 60_000)
     await test.query(`update nodes set forced_at = forced_at - interval '61 seconds'`)
     expect(await counted()).to.deep.equal([])
-    // One that left by itself serves nothing.
+    // A node that left voluntarily no longer serves.
     const life = await register({ ...node, name: 'b', refusesAfterMs: 60_000 })
     await registry.leave('b', life, 'left')
     expect(await counted()).to.deep.equal([])
@@ -125,7 +125,7 @@ describe('node registry', () => {
     ])
   })
 
-  it('writes heartbeats without events, and returns the head with them @slow', async () => {
+  it('writes heartbeats without events, and returns the log head with them @slow', async () => {
     const life = await register(node)
     await grow('a', '30 seconds')
     const { head: seen, state } = await registry.heartbeat('a', life, 7)
@@ -138,7 +138,7 @@ describe('node registry', () => {
     expect(row?.silentMs).to.be.lessThan(30_000)
   })
 
-  it('refuses a heartbeat of an old generation, and returns the current one @slow', async () => {
+  it('rejects a heartbeat of an old generation, and returns the current one @slow', async () => {
     const old = await register(node)
     const life = await register(node)
     expect((await registry.heartbeat('a', old, 7)).state).to.equal('taken')

@@ -30,7 +30,7 @@ import { nextEvent, until } from '../../support/wait.ts'
 
 const limitMs = 60_000
 const key = () => generateKey(systemRandom)
-/** Of all clusters here; used without `keys`. */
+/** The key of all clusters in this file. It is used unless `keys` is set. */
 const secret = key()
 const releases: (() => unknown)[] = []
 
@@ -79,7 +79,7 @@ describe('TLS transport', () => {
     Object.fromEntries(Object.entries(node.transport.counts().refused).filter(([, count]) => count > 0))
   const refusal = (node: TestNode, reason: keyof TransportStats['refused'], count = 1) =>
     until(() => node.transport.counts().refused[reason] === count, { claim: `${count} refused: ${reason}` })
-  /** Other nodes still get in, and nobody who should not has a place. */
+  /** Checks that other nodes can still connect, and that no unauthorized peer holds a connection. */
   const lives = async (node: TestNode) => {
     const friend = await start('friend')
     const peer = await friend.dial(node)
@@ -148,7 +148,7 @@ describe('TLS transport', () => {
   }
 
   for (const side of ['client', 'server']) {
-    it(`refuses a key that the ${side} removes during the handshake`, async () => {
+    it(`rejects a key that the ${side} removes during the handshake`, async () => {
       const [atFirst, later] = [[keys], parseKeys([key()])]
       const [a, b] = [await start('a', { keys: () => atFirst.pop() ?? later }), await start('b')]
       await thrown(side === 'client' ? a.dial(b) : b.dial(a))
@@ -156,7 +156,7 @@ describe('TLS transport', () => {
     })
   }
 
-  it('takes over another cluster id and secret, and closes earlier connections', async () => {
+  it('adopts a new cluster id and secret, and closes earlier connections', async () => {
     const [a, b] = [await start('a', { keys: undefined }), await start('b', { keys: undefined })]
     const peer = await a.dial(b)
     const credentials = { id: 'cluster-2', secret: key() }
@@ -167,7 +167,7 @@ describe('TLS transport', () => {
     await a.dial(b)
   })
 
-  it("refuses peers with another key, and peers that know only the key's name", async () => {
+  it("rejects peers with another key, and peers that know only the key's name", async () => {
     const a = await start('a')
     const otherKeys = parseKeys([key()])
     const stranger = await start('b', { keys: () => otherKeys })
@@ -179,7 +179,7 @@ describe('TLS transport', () => {
     await lives(a)
   })
 
-  it('refuses other protocols, and a certificate in place of the key', async () => {
+  it('rejects other protocols, and a certificate in place of the key', async () => {
     const a = await start('a')
     const says = [
       Buffer.from('GET / HTTP/1.1\r\n\r\n'),
@@ -204,7 +204,7 @@ describe('TLS transport', () => {
     await lives(a)
   })
 
-  it('refuses a TLS session ticket in place of the key', async () => {
+  it('rejects a TLS session ticket in place of the key', async () => {
     const a = await start('a')
     const first = connectPsk(a.address, keys[0])
     releases.push(() => first.destroy())
@@ -216,7 +216,7 @@ describe('TLS transport', () => {
     await refusal(a, 'wrong-key')
   })
 
-  it('refuses a server with a certificate, although the machine trusts its authority', async () => {
+  it('rejects a server with a certificate, although the machine trusts its CA', async () => {
     const rogue = createTlsServer({ cert: certificate, key: certificateKey })
     rogue.on('tlsClientError', () => {}).on('secureConnection', (socket) => socket.on('error', () => {}))
     const { port } = await listening(rogue)
@@ -286,7 +286,7 @@ describe('TLS transport', () => {
   })
 
   it('disconnects peers that authenticate too slowly, with and without the key', async () => {
-    const clock = handClock()
+    const clock = manualDelayClock()
     const a = await start('a', { clock })
     const idle = await knock(a.address)
     const half = await knock(a.address)
@@ -317,7 +317,7 @@ describe('TLS transport', () => {
     expect(strangers.slice(-60).some(({ closed }) => closed)).to.equal(false)
   })
 
-  it('limits log lines of refusals with the same reason', async () => {
+  it('limits log lines for rejections with the same reason', async () => {
     const lines: unknown[] = []
     const logger = {
       ...silentLogger,
@@ -335,7 +335,7 @@ describe('TLS transport', () => {
   })
 
   describe('TLS transport with a misbehaving node', () => {
-    /** Holds the key, and sends what the test says. */
+    /** A peer that has the key, and sends whatever the test specifies. */
     const intruder = async (node: TestNode): Promise<TLSSocket> => {
       const socket = connectPsk(node.address, keys[0])
       releases.push(() => socket.destroy())
@@ -429,7 +429,7 @@ describe('TLS transport during failures', () => {
     expect(a.transport.counts().peers + b.transport.counts().peers).to.equal(0)
   })
 
-  it('refuses messages to a peer that does not read, and serves other peers @slow', async () => {
+  it('rejects messages to a peer that does not read, and serves other peers @slow', async () => {
     const world = sockets()
     const [a, b, c] = [await startNode(world, 'a'), await startNode(world, 'b'), await startNode(world, 'c')]
     const { proxy, address } = await through(b)
@@ -438,7 +438,7 @@ describe('TLS transport during failures', () => {
     proxy.blackHole()
     const text = 'x'.repeat(200_000)
     let taken = 0
-    // What the system buffers on both sides of the proxy goes first, in as many turns as it likes.
+    // The socket buffers on both sides of the proxy fill first, which can take any number of ticks.
     for (let refusals = 0; refusals < 50; ) {
       if (stuck.notify('n', text)) {
         taken++
@@ -449,7 +449,7 @@ describe('TLS transport during failures', () => {
       expect(taken).to.be.lessThan(400)
     }
     expect(await thrownCode(stuck.call('echo', text, limitMs))).to.equal('rpc-busy')
-    // A probe is still taken, and is what finds out.
+    // A probe is still accepted, and detects the problem.
     expect(await thrownCode(stuck.call('probe', null, 20))).to.equal('rpc-timeout')
     await well.call('echo', null, limitMs)
     expect(c.heard).to.have.length.greaterThan(taken)
@@ -469,14 +469,14 @@ describe('TLS transport during failures', () => {
     expect(order.filter((method) => method !== 'probe')).to.deep.equal([...Array(8).fill('big'), 'small'])
   })
 
-  it('uses a new connection when the preferred one is dead unnoticed @slow', async () => {
+  it('uses a new connection when the preferred one has died unnoticed @slow', async () => {
     const world = sockets()
     const [a, b] = [await startNode(world, 'a'), await startNode(world, 'b')]
     const { proxy, address } = await through(b)
     const peer = await a.transport.dial(address, limitMs)
     await until(() => b.peers.length === 1, { claim: 'b has met a' })
     proxy.blackHole()
-    // The connection that a has dialled is the one that stays of two, and neither side knows that it is dead.
+    // Of the two connections, the one that a has dialled is kept, and neither side knows that it is dead.
     await b.dial(a)
     await until(() => [a, b].every(({ transport }) => transport.counts().connections === 1), {
       claim: 'one is left',
@@ -494,8 +494,11 @@ async function listening(server: Server): Promise<{ port: number }> {
   return { port: (server.address() as AddressInfo).port }
 }
 
-/** The system's clock, except that delays end when the test says so: those of up to `ms` at once. */
-function handClock(): Clock & { elapse(ms: number): void } {
+/**
+ * The system clock, except that the test fires the timers: `elapse(ms)` fires all delays of up to `ms` at
+ * once.
+ */
+function manualDelayClock(): Clock & { elapse(ms: number): void } {
   const timers = new Set<{ delayMs: number; call: () => void }>()
   return {
     ...systemClock,

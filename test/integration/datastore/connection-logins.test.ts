@@ -7,7 +7,7 @@ import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { forEachParserPathAndModel } from '../../support/proxy/parser-paths.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
 
-/** Logs in a connection in three steps: 401, a challenge, the user's answer to it. */
+/** Logs in a connection in three steps: 401, a challenge, the user's response to it. */
 function authenticate(scheme: string) {
   const steps = new WeakMap<object, string>()
   return ({ headers, socket }: IncomingMessage, response: ServerResponse) => {

@@ -213,7 +213,7 @@ describe('Postgres database', () => {
     }
   })
 
-  it('reports that nothing was changed if the server refuses COMMIT', async () => {
+  it('reports that nothing was changed if the server rejects COMMIT', async () => {
     await test.query(`
       create function refuse() returns trigger language plpgsql as $$ begin
         raise exception 'no' using errcode = '53100'; end $$;
@@ -290,7 +290,7 @@ describe('Postgres database', () => {
     await until(() => proxy.connections > connections && areWarm())
   })
 
-  it('tests unused connections that stay warm, and closes silent and surplus ones', async () => {
+  it('checks the idle connections that it keeps open, and closes silent and surplus ones', async () => {
     const sessions: PostgresSession[] = []
     const create = () => {
       const session = new PostgresSession({ ...test, port: proxy.port })
@@ -337,7 +337,7 @@ describe('Postgres database', () => {
       return Buffer.concat([Buffer.from(type), length, Buffer.from(body, 'latin1')])
     }
     const ended = 'SFATAL\0VFATAL\0C57P01\0Mterminating connection due to administrator command\0\0'
-    // In one piece, as a server sends it that was told to end the session meanwhile.
+    // Sent in one piece, as a server does if the session was terminated meanwhile.
     const pieces = [message('R', '\0\0\0\0'), message('Z', 'I'), message('E', ended)]
     proxy.onRequest = (_, wire) => {
       wire.dropNextResponse()
@@ -356,7 +356,7 @@ describe('Postgres database', () => {
     expect(error.message).to.equal('the database refused: relation "nothing" does not exist')
   })
 
-  it('names the wrong setting if the first connection fails', async () => {
+  it('reports the setting that is wrong if the first connection fails', async () => {
     const faults = {
       'postgres.password': { password: 'wrong' },
       'postgres.database': { database: 'nothere' },
@@ -388,10 +388,10 @@ describe('Postgres database', () => {
     const database = open({ user: 'few', password: 'few', poolSize: 4 })
     const sleep = () => sql`select pg_sleep(0.01)`.execute(database.primary)
     const many = () => Promise.all(Array.from({ length: 8 }, sleep))
-    // Postgres may refuse all of several logins that compete for the last connection.
+    // Postgres may reject all of several logins that compete for the last connection.
     await sleep()
     await many()
-    // A connection counts as used until the server has refused it.
+    // A connection counts as used until the server has rejected it.
     await until(() => database.pools().primary?.inUse === 0)
     expect(database.pools().primary).to.deep.equal({ inUse: 0, idle: 1, waiting: 0 })
     await test.query('alter role few connection limit 4')
@@ -450,7 +450,7 @@ describe('Postgres database', () => {
     expect((await locked).value).to.have.property('sqlState', '55P03')
   })
 
-  it('sends no startup parameter that PgBouncer refuses, and still limits sessions', async () => {
+  it('sends no startup parameter that PgBouncer rejects, and still applies the session limits', async () => {
     const names: string[][] = []
     proxy.onRequest = (data) => {
       // Protocol 3.0: length and version, then names and values, each ended by a zero byte.
@@ -469,7 +469,7 @@ describe('Postgres database', () => {
     expect(new Set(names.map(String))).to.deep.equal(new Set([String(allowed)]))
   })
 
-  it('waits neither for a silent first host nor for the statements that hang on a former server @slow', async () => {
+  it('waits neither for a silent first host nor for the statements that hang on the previous server @slow', async () => {
     const next = await TcpProxy.to(test.host, test.port)
     try {
       const url = `host=127.0.0.1,127.0.0.1,${test.host} port=${proxy.port},${next.port},${test.port}`
@@ -490,7 +490,7 @@ describe('Postgres database', () => {
     }
   })
 
-  it('does not give up TLS for sslmode=prefer because the server is away', async () => {
+  it('does not give up TLS for sslmode=prefer because the server is unreachable', async () => {
     const requests: string[] = []
     const away = createServer((socket) =>
       socket.once('data', (message) => {
@@ -505,7 +505,7 @@ describe('Postgres database', () => {
     expect(requests).to.deep.equal(['TLS', 'TLS'])
   })
 
-  it('counts a refused login as an outage, and names the reason', async () => {
+  it('counts a rejected login as an outage, and reports the reason', async () => {
     for (const [options, reason] of [
       [{ password: 'wrong' }, 'password authentication failed'],
       [{ database: 'renamed' }, 'database "renamed" does not exist'],

@@ -34,7 +34,7 @@ describe('a database in LATIN1', () => {
     await utf8.drop()
   })
 
-  /** Migrates as the start of a node does, and returns the encodings that the log names. */
+  /** Migrates as the start of a node does, and returns the encodings that the log reports. */
   async function migrate(test: TestDatabase): Promise<unknown[]> {
     const lines: { sentence: string; fields: LogFields }[] = []
     const services = { clock: systemClock, random: systemRandom, logger: collect(lines) }
@@ -43,12 +43,12 @@ describe('a database in LATIN1', () => {
     return lines.flatMap(({ fields }) => fields.encoding ?? [])
   }
 
-  it('gets a warning at the start, which one in UTF8 does not', async () => {
+  it('causes a warning at startup, unlike a UTF8 database', async () => {
     expect(await migrate(latin1)).to.deep.equal(['LATIN1'])
     expect(await migrate(utf8)).to.deep.equal([])
   })
 
-  it('finds names in any letter case, although it lacks some capitals', async () => {
+  it('finds names in any letter case, although the encoding lacks some capital letters', async () => {
     const { id } = (await admin.json('POST', '/consumers', { username: 'Ämÿ' })).body
     const among = { column: 'username', values: ['ämÿ', 'µ'], match: 'any-case' } as const
     const owners = { entity: consumer, owner: 'id' }
@@ -59,7 +59,7 @@ describe('a database in LATIN1', () => {
     expect(ids).to.deep.equal([id])
   })
 
-  it("finds no row under a client's key that it cannot store, and still those under other keys", async () => {
+  it("finds no row for a client's key that the encoding cannot store, and still finds rows for other keys", async () => {
     const { id } = (await admin.json('POST', '/consumers', { username: 'René' })).body
     const byName = { prefix: 'names', by: ['username'] }
     const find = async (...names: string[]) => {
@@ -71,7 +71,7 @@ describe('a database in LATIN1', () => {
     expect(await find('東京', 'René')).to.deep.equal([id])
   })
 
-  it('stores the characters that it has, and refuses others with its encoding', async () => {
+  it('stores the characters of its encoding, and rejects others with an error that mentions the encoding', async () => {
     expect((await admin.json('POST', '/consumers', { username: 'Zoë' })).body.username).to.equal('Zoë')
     const refused = [
       await admin.json('POST', '/consumers', { username: '東京' }),

@@ -1,4 +1,5 @@
-// The test of whether a datastore is whole and ours, on a real Postgres.
+// The gate checks before statements that the datastore is intact and belongs to this cluster. These tests use
+// a real Postgres.
 
 import { expect } from 'chai'
 import { sql } from 'kysely'
@@ -12,7 +13,7 @@ import { parts } from '../../support/event-log/log.ts'
 import { plainDatabase } from '../../support/permissive-options.ts'
 import { until } from '../../support/wait.ts'
 
-describe('the gate of the datastore', () => {
+describe("the datastore's integrity check (gate)", () => {
   let owned: TestDatabase
   let database: Database
   let held: string | undefined
@@ -61,7 +62,7 @@ describe('the gate of the datastore', () => {
   }
 
   for (const [statement, detail] of Object.entries(damages)) {
-    it(`refuses the next write, and reads from then on, after: ${statement}`, async () => {
+    it(`rejects the next write, and all reads from then on, after: ${statement}`, async () => {
       expect(await read()).to.equal('done')
       await owned.query(statement)
       const refusal = `datastore-away incomplete: the database is half restored: ${detail}`
@@ -82,7 +83,7 @@ describe('the gate of the datastore', () => {
     await until(async () => (await read()).includes('incomplete'))
   })
 
-  it('refuses a commit if the trigger was disabled after the transaction began @slow', async () => {
+  it('rejects a commit if the trigger was disabled after the transaction began @slow', async () => {
     const writing = database.transaction(
       async (trx) => {
         await sql`select`.execute(trx)
@@ -95,7 +96,7 @@ describe('the gate of the datastore', () => {
     expect(await owned.query('select from consumers')).to.deep.equal([])
   })
 
-  describe('beside a session that locks one table after another, as a restore does', () => {
+  describe('concurrently with a session that locks one table after another, as a restore does', () => {
     const isWaiting = async (mode: string) =>
       (
         await owned.query(`select from pg_locks join pg_database on oid = database
@@ -112,7 +113,7 @@ describe('the gate of the datastore', () => {
     afterEach(() => restore.end())
 
     for (const [name, act] of Object.entries({ read, write })) {
-      it(`lets a ${name} give way, and succeed afterwards @slow`, async () => {
+      it(`lets a ${name} yield its locks, and succeed afterwards @slow`, async () => {
         await restore.query('begin; lock table gateway_routes, consumers')
         const outcome = act()
         // Postgres looks for a deadlock once, after a second of waiting. So only the restore would find this
@@ -124,7 +125,7 @@ describe('the gate of the datastore', () => {
 
     it('lets a write that has begun finish first', async () => {
       let restored: Promise<unknown> | undefined
-      // The guard must take its locks also when it is prepared already.
+      // The integrity check must take its locks also when it is prepared already.
       await database.transaction(async () => {}, { actor: null })
       await database.transaction(
         async (trx) => {
@@ -140,7 +141,7 @@ describe('the gate of the datastore', () => {
     })
   })
 
-  it('opens again when the part is back, and asks for one reload @slow', async () => {
+  it('admits statements again when the missing part is restored, and requests one reload @slow', async () => {
     await owned.query('alter table consumers disable trigger log_change')
     expect(await write()).to.include('incomplete')
     await owned.query('alter table consumers enable trigger log_change')
@@ -167,7 +168,7 @@ describe('the gate of the datastore', () => {
     ['that takes writes', 'off', 1],
     ['that is read-only', 'on', 0],
   ] as const) {
-    it(`tells its user ${told ? 'of a' : 'of no'} missing key of a datastore ${kind} @slow`, async () => {
+    it(`notifies its caller ${told ? 'of a' : 'of no'} missing key of a datastore ${kind} @slow`, async () => {
       await owned.query(`insert into datastore_keyring values (1, '0123456789abcdef', '{}')`)
       await owned.query(`alter database ${owned.database} set default_transaction_read_only = ${setting}`)
       expect(await read()).to.include('datastore-away key-missing')
@@ -175,7 +176,7 @@ describe('the gate of the datastore', () => {
     })
   }
 
-  it('names a locked table @slow', async () => {
+  it('reports a locked table @slow', async () => {
     const sleeper = `from pg_stat_activity where wait_event = 'PgSleep' and datname = current_database()`
     const locking = owned.query('lock table gateway_acls; select pg_sleep(600)').catch(() => undefined)
     await until(async () => (await owned.query(`select ${sleeper}`)).length > 0)
@@ -206,7 +207,7 @@ describe('the gate of the datastore', () => {
     }
   })
 
-  it('migrates a whole datastore of 0.3.0, but no half-restored one @slow', async () => {
+  it('migrates an intact datastore of 0.3.0, but no half-restored one @slow', async () => {
     await owned.query(
       `drop table datastore_parts; delete from migrations_core_datastore where name like '0004%'`,
     )
@@ -225,12 +226,12 @@ describe('the gate of the datastore', () => {
       await owned.query(`insert into cluster (id, secret) values ('other', '')`)
     })
 
-    it('takes its own cluster without routes', async () => {
+    it("accepts its own cluster's datastore even without routes", async () => {
       held = 'other'
       expect(await read()).to.equal('done')
     })
 
-    it('takes another cluster only once it has an API or a route @slow', async () => {
+    it("accepts another cluster's datastore only once that has an API or a route @slow", async () => {
       await owned.query(`insert into consumers (username) values ('bob')`)
       expect(await read()).to.include('datastore-away other-cluster')
       await owned.query(
@@ -239,7 +240,7 @@ describe('the gate of the datastore', () => {
       expect(await read()).to.equal('done')
     })
 
-    it('creates neither schema nor tables until a person agrees @slow', async () => {
+    it('creates neither schema nor tables until an operator confirms @slow', async () => {
       await owned.query('drop schema public cascade; create schema public')
       expect(await migrate()).to.include('datastore-away no-tables')
       expect(await owned.query(`select from pg_tables where schemaname = 'public'`)).to.deep.equal([])

@@ -22,7 +22,7 @@ describe('tables of the gateway model', () => {
     expect(columns).to.have.deep.members(expected)
   })
 
-  it('are logged, and keep nodes away that are too old for them', async () => {
+  it('are recorded in the change log, and lock out nodes that are too old for them', async () => {
     const found = await owned.query(
       `select tgrelid::regclass::text as name from pg_trigger where tgname in ('log_change', 'require_version')
        group by name having count(*) = 2`,
@@ -38,7 +38,7 @@ describe('tables of the gateway model', () => {
     expect(long).to.deep.equal([])
   })
 
-  it('can be removed and made again @slow', async () => {
+  it('can be removed and created again @slow', async () => {
     const pool = new pg.Pool({ ...owned, max: 1 })
     const db = new Kysely<unknown>({ dialect: new PostgresDialect({ pool }) })
     const tables = `select from pg_tables where tablename like 'gateway_%' and tablename <> 'gateway_changes'`
@@ -58,7 +58,7 @@ describe('tables of the gateway model', () => {
       (error) => error.constraint,
     )
 
-  it('name the plugin that exists before its taken instance name', async () => {
+  it('report a duplicate plugin rather than its duplicate instance name', async () => {
     await plugin(', instance_name', `, 'a'`)
     expect(await refusal(plugin(', instance_name', `, 'a'`))).to.equal('gateway_plugins_once')
   })

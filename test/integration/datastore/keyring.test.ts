@@ -1,4 +1,5 @@
-// The store across activations of the keyring, which another process makes.
+// Tests the store while another process activates keys of the keyring. To seal a value is to encrypt it with
+// the keyring.
 import { hash } from 'node:crypto'
 import { expect } from 'chai'
 import pg from 'pg'
@@ -74,7 +75,7 @@ describe('a store with a keyring', () => {
     await test.drop()
   })
 
-  it('finds a row by its secret in each kind of read that an activation has overtaken @slow', async () => {
+  it('finds a row by its secret in each kind of read during which a key is activated @slow', async () => {
     const where = { key: 'secret' }
     const owner = {
       column: 'consumer',
@@ -113,7 +114,7 @@ describe('a store with a keyring', () => {
     }
   })
 
-  it('seals an open write with the rest, and gives the new key to writes that wait', async () => {
+  it('encrypts an in-progress write along with the other rows, and gives the new key to waiting writes', async () => {
     const [inserted, mayCommit] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const open = store.write('test', async (rows) => {
       await rows.insert(keys, { consumer, key: 'early' })
@@ -146,7 +147,7 @@ describe('a store with a keyring', () => {
     expect([reports[0], reports.at(-1), value]).to.deep.equal([{ done: 0, rows }, { done: rows, rows }, rows])
   })
 
-  it('tells a command the active key, and none before the migrations have made its table @slow', async () => {
+  it('reports the active key to a command, and none before the migrations have created its table @slow', async () => {
     expect(await database.sealing.requireKey()).to.equal(null)
     await activate(first.id)
     expect(await database.sealing.requireKey()).to.equal(first.id)
@@ -154,7 +155,7 @@ describe('a store with a keyring', () => {
     expect(await database.sealing.requireKey()).to.equal(null)
   })
 
-  it('refuses a column whose type has a limit, and ignores one that does not exist @slow', async () => {
+  it('rejects a column whose type has a length limit, and ignores one that does not exist @slow', async () => {
     await test.query('create table badges (pin varchar(8), code varchar)')
     const seal = (badges: Record<string, 'value'>) =>
       activateKey(database.options, { keyId: first.id, columns: { badges }, actor: 'test' })
@@ -165,7 +166,7 @@ describe('a store with a keyring', () => {
     expect((await database.sealing.read()).activation.columns).to.deep.equal({ badges: { code: 'value' } })
   })
 
-  it('seals more rows than one batch has, and takes an indexed text for a key @slow', async () => {
+  it('encrypts more rows than fit in one batch, and treats an indexed text column as a lookup key @slow', async () => {
     await test.query(`create table badges (code text unique, token text, note text);
       insert into badges select i, i, i from generate_series(1, 1001) i`)
     const badges = { code: 'value', token: 'key', note: 'value' } as const
@@ -179,7 +180,7 @@ describe('a store with a keyring', () => {
     await test.query(`insert into badges (note) values ('clear')`)
   })
 
-  it('changes nothing if a row is in the way, and names it @slow', async () => {
+  it('changes nothing if a row blocks the activation, and reports that row @slow', async () => {
     const { id } = (await insert('x'.repeat(2000))).rows[0]?.row ?? {}
     expect(await activate(first.id).catch(String)).to.contain(
       `key of the entity ${id} in ${keys.name} is too long`,
@@ -197,7 +198,7 @@ describe('a store with a keyring', () => {
     )
   })
 
-  it('replaces an active key that has left the settings @slow', async () => {
+  it('replaces an active key that was removed from the settings @slow', async () => {
     await activate(first.id)
     database.keyring.assumeActive(first.id)
     database.changeKeys([second.text])
@@ -205,13 +206,13 @@ describe('a store with a keyring', () => {
     expect(await store.read(keys, { key: 'secret' })).to.include({ consumer })
   })
 
-  it('refuses a text in the sealed form also without keys, since it would stop exports @slow', async () => {
+  it('rejects a string in the encrypted format even without keys, since it would break exports @slow', async () => {
     database.changeKeys([])
     for (const write of [() => insert('$troop$1$x'), () => addConsumer(`$troop$1$${first.id}$x`)])
       expect(await write().catch((error) => error)).to.include({ code: 'sealed-input' })
   })
 
-  it('stores, exports and serves a name that only begins like a sealed value @slow', async () => {
+  it('stores, exports and serves a name that only begins like an encrypted value @slow', async () => {
     const username = '$troop$1$x'
     await addConsumer(username)
     await activate(first.id)
@@ -220,7 +221,7 @@ describe('a store with a keyring', () => {
     expect(() => rejectIfSealed('consumers', row ?? {})).not.to.throw()
   })
 
-  it('says once which of several keys a new datastore has taken @slow', async () => {
+  it('logs once which of several keys a new datastore has activated @slow', async () => {
     await using releases = new AsyncDisposableStack()
     const empty = releases.adopt(await testDatabase(), (made) => made.drop())
     const options = { ...patientDatabase, keyringKeys: [first.text, second.text] }
@@ -232,7 +233,7 @@ describe('a store with a keyring', () => {
     expect(lines.filter((line) => line.includes(first.id))).to.have.length(1)
   })
 
-  it("takes an import's key in place of the first, unless it has entities or a chosen key @slow", async () => {
+  it("activates an import's key instead of the first key, unless the datastore has entities or a chosen key @slow", async () => {
     await using releases = new AsyncDisposableStack()
     const empty = releases.adopt(await testDatabase(), (made) => made.drop())
     const fresh = releases.adopt(await openWithKeys(empty, [first.text, second.text]), (made) => made.stop())
@@ -247,7 +248,7 @@ describe('a store with a keyring', () => {
     expect(await keyAfterImport(database)).to.equal(first.id)
   })
 
-  it('rotates the longest key that it has accepted @slow', async () => {
+  it('re-encrypts the longest credential key that it has accepted @slow', async () => {
     await activate(first.id)
     // Postgres cannot compress this text.
     const text = Array.from({ length: 50 }, (_, i) => hash('sha256', `${i}`, 'base64')).join('')
@@ -256,7 +257,7 @@ describe('a store with a keyring', () => {
     expect(await store.read(keys, { key: text.slice(0, 1970) })).to.include({ consumer })
   })
 
-  it('refuses the texts that Postgres refuses in clear, so that it can be switched off @slow', async () => {
+  it('rejects the strings that Postgres rejects unencrypted, so that encryption can be switched off @slow', async () => {
     await activate(first.id)
     for (const text of ['a\0', 'a\ud800']) {
       const plugin = { name: 'request-termination', protocols: [], config: { deep: [{ text }] } }
@@ -273,7 +274,7 @@ describe('a store with a keyring', () => {
     await activate(null)
   })
 
-  it('leaves no clear key in the statistics of Postgres @slow', async () => {
+  it('leaves no plaintext key in the statistics of Postgres @slow', async () => {
     await insert('secret too')
     await test.query('analyze')
     const statistics = async () =>
@@ -285,7 +286,7 @@ describe('a store with a keyring', () => {
     expect(await statistics()).not.to.contain('secret')
   })
 
-  it('notices another key at the same position, as after a restore @slow', async () => {
+  it('detects a different active key at the same log position, as after a restore @slow', async () => {
     await activate(first.id)
     await store.read(keys, { key: 'secret' })
     await activate(second.id)
@@ -294,7 +295,7 @@ describe('a store with a keyring', () => {
     expect(await store.read(keys, { key: 'secret' })).to.include({ consumer })
   })
 
-  it('reads from the replica after an activation while the primary is away @slow', async () => {
+  it('reads from the replica after an activation while the primary is unreachable @slow', async () => {
     await activate(first.id)
     const { host, port, user, password, database: name } = test
     const readUrl = `postgres://${user}:${password}@${host}:${port}/${name}`
@@ -308,7 +309,7 @@ describe('a store with a keyring', () => {
     }
   })
 
-  it('replaces a secret of the cluster that SQL has set @slow', async () => {
+  it('replaces a cluster secret that was set with SQL @slow', async () => {
     const registry = new PostgresRegistry(database)
     await activate(first.id)
     await registry.credentials('offered')
@@ -316,8 +317,8 @@ describe('a store with a keyring', () => {
     expect((await registry.replaceSecret('by SQL', 'new')).secret).to.equal('new')
   })
 
-  it('leaves the log to a writer for whose table it waits @slow', async () => {
-    // Sealing this row ends a requirement of a version, which locks the log.
+  it("does not hold the log's lock while it waits for a writer's table @slow", async () => {
+    // Sealing this row lifts a minimum version requirement, which locks the log.
     const plugin = {
       name: 'request-transformer',
       protocols: [],
@@ -358,7 +359,7 @@ describe('a store with a keyring', () => {
     await activate(second.id)
   })
 
-  it("seals a new plugin's columns after the migrations, and rewrites nothing a second time @slow", async () => {
+  it("encrypts a new plugin's columns after the migrations, and rewrites nothing a second time @slow", async () => {
     await test.query(`create table badges (code text, pin text); insert into badges values ('gold', '1234')`)
     await activateKey(database.options, {
       keyId: first.id,
@@ -378,7 +379,7 @@ describe('a store with a keyring', () => {
     expect(await readKeyring(database)).to.include({ position })
   })
 
-  it('logs the former and the new key of each activation, and lists only former keys as needed @slow', async () => {
+  it('logs the previous and the new key of each activation, and lists only previous keys as needed @slow', async () => {
     for (const keyId of [first.id, second.id, first.id])
       await activateKey(database.options, { keyId, columns: {}, actor: 'test' })
     const { position, neededUntil } = await readKeyring(database)
@@ -387,7 +388,7 @@ describe('a store with a keyring', () => {
     expect(JSON.parse(body)).to.deep.include({ old: { key: second.id }, new: { key: first.id } })
   })
 
-  it('keeps older nodes away until the log has no sealed event @slow', async () => {
+  it('locks out older nodes until the log has no encrypted event @slow', async () => {
     const isRequired = async () =>
       (await test.query(`select from migrations_core where name = 'requires-0.5.0'`)).length > 0
     const prune = (keepEvents: number) =>

@@ -46,7 +46,7 @@ describe('the indexes of the log', () => {
     dump = undefined
   }
 
-  it('come after the migrations of a long log, and give the schema that the released migration gives @slow', async () => {
+  it('are built after the migrations if the log is long, and give the same schema as the released migration @slow', async () => {
     await resetDatabase(database.primary, clock)
     await migrateUp(
       database.primary,
@@ -68,7 +68,7 @@ describe('the indexes of the log', () => {
     expect(await definitions()).to.deep.equal(released)
   })
 
-  it('come with the migrations of a new database', async () => {
+  it('are built with the migrations of a new database', async () => {
     expect(await lacksLogIndex(database.primary)).to.equal(false)
   })
 
@@ -89,7 +89,7 @@ describe('the indexes of the log', () => {
     expect([built, outcomes]).to.deep.equal([['events_subjects'], ['busy', 'busy', 'busy', 'complete']])
   })
 
-  it('give way to a migration that needs the log, and are repaired afterwards @slow', async () => {
+  it('yield to a migration that needs the log, and are repaired afterwards @slow', async () => {
     const before = await definitions()
     await test.query('drop index events_subjects')
     await beginDump()
@@ -104,7 +104,7 @@ describe('the indexes of the log', () => {
     expect(await definitions()).to.deep.equal(before)
   })
 
-  it('do not hold up the stop of a node @slow', async () => {
+  it('do not delay the shutdown of a node @slow', async () => {
     await test.query('drop index events_subjects')
     await beginDump()
     const stopping = new AbortController()
@@ -114,7 +114,7 @@ describe('the indexes of the log', () => {
     expect(await build).to.equal('stopped')
   })
 
-  it('are named as the reason if a search takes too long without them @slow', async () => {
+  it('are reported as the reason if a search takes too long without them @slow', async () => {
     const hasty = openDatabase(test, { queryTimeoutMs: 300 })
     const search = () => new ChangeLog(hasty).select(sql`select pg_sleep(60)`).catch(({ code }) => code)
     const withIndex = await search()

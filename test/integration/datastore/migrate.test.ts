@@ -53,7 +53,7 @@ describe('database migrations', () => {
   let owned: TestDatabase
   let db: Kysely<unknown>
 
-  // The copy has all migrations, so every test begins at nothing by way of a reset.
+  // The template database has all migrations, so every test begins with a reset.
   beforeEach(async () => {
     owned = await testDatabase()
     db = open()
@@ -142,7 +142,7 @@ describe('database migrations', () => {
     expect(names(await list(ranks))).to.deep.equal({ core: coreNames, 'api-ranks': ['0001_ranks'] })
   })
 
-  it('waits for the session lock of a released version, and names its holder once @slow', async () => {
+  it('waits for the session lock of a released version, and logs its holder once @slow', async () => {
     const old = new pg.Client({ ...owned, application_name: 'troop' })
     await old.connect()
     const { rows } = await old.query(`select pg_backend_pid() as pid, pg_advisory_lock(${lockKey})`)
@@ -157,7 +157,7 @@ describe('database migrations', () => {
     expect(holders).to.deep.equal([`${rows[0].pid} (troop)`])
   })
 
-  it('keeps a released version from its session lock during a migration @slow', async () => {
+  it('blocks a released version from taking its session lock during a migration @slow', async () => {
     const answers: unknown[] = []
     const tryLock = async () => {
       answers.push(...(await owned.query(`select pg_try_advisory_lock(${lockKey}) as got`)))
@@ -198,7 +198,7 @@ describe('database migrations', () => {
     expect(await up(mended)).to.deep.equal([{ module: 'broken', migration: '0001_fine' }])
   })
 
-  it('accepts records of a newer version, and runs pending migrations beside them @slow', async () => {
+  it('accepts records of a newer version, and runs pending migrations despite them @slow', async () => {
     await up(later)
     await owned.query(`insert into migrations_core values ('requires-0.0.9', now()), ('9999_newer', now())`)
     expect(await up(ranks)).to.deep.equal([])
@@ -211,7 +211,7 @@ describe('database migrations', () => {
     ])
   })
 
-  it('refuses a datastore that requires a newer version before it changes anything', async () => {
+  it('rejects a datastore that requires a newer version before it changes anything', async () => {
     await up()
     await owned.query(`insert into migrations_core values ('requires-99.10.0', now())`)
     const head = await headOf(owned)
@@ -287,7 +287,7 @@ describe('database migrations', () => {
     expect(error).to.have.property('constraint', 'apis_request_host_key')
   })
 
-  it('reports why a schema is unusable for migrations, and the remedy @slow', async () => {
+  it('reports why a schema is unusable for migrations, and the fix @slow', async () => {
     const long = 's'.repeat(58)
     await owned.query(`create schema ${long}; create role guest; grant usage on schema public to guest`)
     const refused = async (options: string) => {
@@ -308,7 +308,7 @@ describe('database migrations', () => {
     )
   })
 
-  it('sends a user who does not own the tables to their owner, whether it may create tables or not @slow', async () => {
+  it('refers a user who does not own the tables to their owner, whether it may create tables or not @slow', async () => {
     await up()
     await owned.query(`create role writer; grant usage on schema public to writer;
       grant select, insert, update, delete on all tables in schema public to writer`)
@@ -355,7 +355,7 @@ describe('database migrations', () => {
       expect(await tables(owned)).to.deep.equal([])
     })
 
-    it('keeps foreign objects in a reset @slow', async () => {
+    it("keeps objects that are not Troop's in a reset @slow", async () => {
       await owned.query('create table theirs (id int primary key)')
       await owned.query('create function their_number() returns int language sql return 1')
       await up(ranks)
@@ -375,7 +375,7 @@ describe('database migrations', () => {
       expect(await up()).to.deep.equal([])
     })
 
-    it('drops nothing if a foreign object depends on a table, and names that object @slow', async () => {
+    it("drops nothing if an object that is not Troop's depends on a table, and names that object @slow", async () => {
       await up()
       await owned.query('create view their_view as select name from apis')
       const error = await failure(resetDatabase(db, systemClock))
@@ -387,7 +387,7 @@ describe('database migrations', () => {
     })
   })
 
-  it('refuses Postgres versions before 15 @slow', async () => {
+  it('rejects Postgres versions before 15 @slow', async () => {
     await requirePostgres15(db)
     // A setting of the session hides the real one from a query that names no schema.
     await owned.query(`create function public.current_setting(text) returns text language sql
@@ -400,7 +400,7 @@ describe('database migrations', () => {
     expect(error).to.have.property('hint').that.includes('KONG_PG_HOST').and.includes('new volume')
   })
 
-  it('opens a session despite an unknown setting only if the version will be refused @slow', async () => {
+  it('opens a session despite an unknown setting only if the version will be rejected @slow', async () => {
     await owned.query(`create function public.current_setting(text) returns text language sql return '90504'`)
     const connect = async (options: string) => {
       const { host, port, user, password, database } = owned

@@ -1,4 +1,5 @@
-// The notes of a datastore, and the migration that creates their table.
+// Tests the notes table, in which nodes leave markers for other nodes and clusters, and the migration that
+// creates it.
 import { expect } from 'chai'
 import { up } from '../../../migrations/gateway/0022_datastore_notes.ts'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -15,7 +16,7 @@ import { type TestDatabase, testDatabase } from '../../support/datastore/postgre
 import { openDatabase } from '../../support/event-log/log.ts'
 import { until } from '../../support/wait.ts'
 
-describe('the notes of a datastore', () => {
+describe("the datastore's notes table", () => {
   let test: TestDatabase
   let database: Database
 
@@ -28,7 +29,7 @@ describe('the notes of a datastore', () => {
     await test.drop()
   })
 
-  it('holds a start on new tables back until another cluster has left its note', async () => {
+  it('delays a start on new tables until another cluster has written its note', async () => {
     const { primary } = database
     const renew = () => test.query('update migrations_core_gateway set timestamp = now()')
     let pauses = 0
@@ -44,7 +45,7 @@ describe('the notes of a datastore', () => {
     expect(await test.query('select position from events'), 'a repeated note').to.deep.equal(events)
   })
 
-  it('keeps a node without routes from being ready until it has read them @slow', async () => {
+  it('keeps a node without routes from being ready until it has read the notes @slow', async () => {
     let hasRoutes = false
     const expected = new ExpectedConfiguration({
       notes: postgresNotes(database),
@@ -69,7 +70,7 @@ describe('the notes of a datastore', () => {
     }
   })
 
-  it('replaces the table that a restore has left, and gives it the grants of the others @slow', async () => {
+  it('replaces the table that a restore has left, and gives it the same grants as the other tables @slow', async () => {
     await noteExpectation(database.primary, 'import-refused')
     await test.query('grant select, insert on nodes to pg_monitor')
     await up(database.primary as never)

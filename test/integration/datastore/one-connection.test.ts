@@ -12,7 +12,7 @@ import { openDatabase } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-describe('one connection of a node', () => {
+describe("a node's connection pool with a single connection", () => {
   let test: TestDatabase
   let user: string
   let database: Database
@@ -92,17 +92,17 @@ describe('one connection of a node', () => {
     )
   })
 
-  it('opens no connection at once for callers that find the connection busy', async () => {
+  it('does not immediately open another connection for callers that find the connection busy', async () => {
     await listen(4)
     await until(() => database.pools().primary?.idle === 1 && database.pools().primary?.inUse === 0)
     const calls = [readPid(), readPid(), readPid()]
-    // No timer and no answer can come between microtasks.
+    // No timer and no response can come between microtasks.
     for (let turn = 0; turn < 100; turn++) await Promise.resolve()
     expect(database.pools().primary).to.deep.equal({ inUse: 1, idle: 0, waiting: 2 })
     await Promise.all(calls)
   })
 
-  it('sends a heartbeat and a read of the head ahead of a full queue of statements @slow', async () => {
+  it('sends a heartbeat and a read of the log head ahead of a full queue of statements @slow', async () => {
     await listen(1)
     const commit = await hold()
     let answered = 0
@@ -120,7 +120,7 @@ describe('one connection of a node', () => {
     [2, 1],
     [-1, 3],
   ] as const) {
-    it(`leaves the last of ${writesMax + 1} connections to reads while writes wait`, async () => {
+    it(`reserves the last of ${writesMax + 1} connections for reads while writes wait`, async () => {
       await listen(connectionsMax)
       const commits: (() => Promise<unknown>)[] = []
       const writes = Array.from({ length: 6 }, async () => commits.push(await hold()))
@@ -160,7 +160,7 @@ describe('one connection of a node', () => {
     })
   }
 
-  it('opens a connection beside a long transaction, and closes it although single statements go on @slow', async () => {
+  it('opens a second connection during a long transaction, and closes it although single statements continue @slow', async () => {
     await listen(4)
     const commit = await hold()
     const further = await readPid()
@@ -169,7 +169,7 @@ describe('one connection of a node', () => {
     expect((await backends())[0].application_name).to.equal('troop listener')
   })
 
-  it('reports that a long transaction holds notifications back, and delivers them afterwards @slow', async () => {
+  it('reports that a long transaction delays notifications, and delivers them afterwards @slow', async () => {
     await listen(1)
     const commit = await hold()
     await notify('8')
@@ -180,7 +180,7 @@ describe('one connection of a node', () => {
     await until(() => heard.includes('8'))
   })
 
-  it('lets callers wait beyond the connect timeout while the server refuses a further connection @slow', async () => {
+  it('lets callers wait beyond the connect timeout while the server rejects a further connection @slow', async () => {
     await listen(1, 3000)
     const commit = await hold()
     const waiting = Promise.all([readPid(), readPid()])

@@ -64,7 +64,7 @@ describe('nodes that are too old for some rows', () => {
       ({ name }) => name,
     )
 
-  it('prevent the first such row while they are registered', async () => {
+  it('block writing the first such row while they are registered', async () => {
     await register('old-1', '0.1.0')
     await register('old-2', '0.1.9-rc.1')
     await register('new', '0.10.0')
@@ -80,7 +80,7 @@ describe('nodes that are too old for some rows', () => {
     await add('a')
   })
 
-  it('prevent them in bulk writes too @slow', async () => {
+  it('block such rows in bulk writes too @slow', async () => {
     const change = { entity: consumers, after: { id: systemRandom.uuid(), created_at: 1, updated_at: 1 } }
     const write = (changes: readonly RowChange[]) => store.write(null, (rows) => rows.writeAll(changes, 0))
     await register('old', '0.1.0')
@@ -112,7 +112,7 @@ describe('nodes that are too old for some rows', () => {
     await register('old', '0.1.0')
   })
 
-  it('are told apart under the lock of the log @slow', async () => {
+  it("are detected while the log's lock is held @slow", async () => {
     await add('a')
     await Promise.all([remove('a'), add('b'), add('c')])
     expect(await requirements()).to.deep.equal(['requires-0.2.0'])
@@ -120,7 +120,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.deep.equal([])
   })
 
-  it('prevent a vault of the kind fs, but no other vault with that prefix @slow', async () => {
+  it('block a vault of the kind fs, but no other vault with that prefix @slow', async () => {
     const addVault = (name: string, prefix: string) =>
       owned.query(`insert into gateway_vaults (name, prefix, config) values ($1, $2, '{}')`, [name, prefix])
     await register('old', '0.4.0')
@@ -146,7 +146,7 @@ describe('nodes that are too old for some rows', () => {
     const isRequired = async () => (await requirements()).includes('requires-0.3.0')
     beforeEach(() => add('a'))
 
-    it('prevent a row that has one or gets one, unless the row does not use its secret @slow', async () => {
+    it('block a row that has or gets a vault reference, unless the row does not use its secret @slow', async () => {
       await register('old', '0.2.0')
       const message =
         'nodes with a version before 0.3.0 cannot serve a vault reference as the secret of gateway_jwt_secrets: old'
@@ -158,7 +158,7 @@ describe('nodes that are too old for some rows', () => {
       expect(await isRequired()).to.equal(false)
     })
 
-    it('prevent such a row in a bulk write, which also releases them @slow', async () => {
+    it('block such a row in a bulk write, and a bulk write can also lift the restriction @slow', async () => {
       const entity = storedEntities.find(({ name }) => name === 'gateway_hmacauth_credentials') as Table
       const [{ id: consumer } = {}] = await owned.query('select id from gateway_consumers')
       const plain = {
@@ -184,7 +184,7 @@ describe('nodes that are too old for some rows', () => {
       expect(await requirements()).to.deep.equal(['requires-0.2.0'])
     })
 
-    it('do not prevent other changes of a row that was there before the rule', async () => {
+    it('do not block other changes of a row that was there before the rule', async () => {
       await addSecret(reference)
       await owned.query(`delete from migrations_core where name = 'requires-0.3.0'`)
       await register('old', '0.2.0')
@@ -192,7 +192,7 @@ describe('nodes that are too old for some rows', () => {
       expect(await isRequired()).to.equal(false)
     })
 
-    it('may register again once the last one is replaced @slow', async () => {
+    it('may register again once the last vault reference is replaced @slow', async () => {
       await addSecret(reference)
       await addSecret('{vault://env/b}')
       await change(`secret = 'plain' where secret = '${reference}'`)
@@ -201,7 +201,7 @@ describe('nodes that are too old for some rows', () => {
       await register('old', '0.2.0')
     })
 
-    it('are released for both versions by one deletion @slow', async () => {
+    it('are admitted again for both versions after a single deletion @slow', async () => {
       await addSecret(reference)
       expect(await requirements()).to.have.members(['requires-0.2.0', 'requires-0.3.0'])
       await remove('a')
@@ -221,7 +221,7 @@ describe('nodes that are too old for some rows', () => {
     'zipkin',
     'acme',
   ])
-    it(`prevent the plugin ${plugin}, and may return when its last row is gone @slow`, async () => {
+    it(`block the plugin ${plugin}, and may register again once its last row is deleted @slow`, async () => {
       const addPlugin = (name: string) =>
         owned.query(`insert into gateway_plugins (name, config, protocols) values ($1, '{}', '[]')`, [name])
       const rename = (name: string) => owned.query('update gateway_plugins set name = $1', [name])
@@ -239,7 +239,7 @@ describe('nodes that are too old for some rows', () => {
       }
     })
 
-  it('prevent a field of openid-connect that 0.3.0 would ignore, unless it has its default @slow', async () => {
+  it('block a field of openid-connect that 0.3.0 would ignore, unless it has its default @slow', async () => {
     const add = (config: object) =>
       owned.query(
         `insert into gateway_plugins (name, config, protocols) values ('openid-connect', $1, '[]')`,
@@ -252,7 +252,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.not.include('requires-0.4.0')
   })
 
-  it("prevent forward-auth only if it asks with the client's method @slow", async () => {
+  it("block forward-auth only if it sends the client's method @slow", async () => {
     const setConfig = (config: Row) => owned.query('update gateway_plugins set config = $1', [config])
     const message = 'nodes with a version before 0.4.0 cannot serve forward-auth with preserve_method: old'
     await register('old', '0.3.0')
@@ -268,7 +268,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.not.include('requires-0.4.0')
   })
 
-  it('prevent a consumer group, until the last one is gone @slow', async () => {
+  it('block a consumer group, and are locked out until the last group is deleted @slow', async () => {
     const insert = `insert into gateway_consumer_groups (name) values ('gold')`
     await register('old', '0.3.0')
     for (const write of [insert, `set local troop.bulk = on; ${insert}`])
@@ -281,7 +281,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.deep.equal([])
   })
 
-  it('prevent a standby target, until the last one is gone @slow', async () => {
+  it('block a standby target, and are locked out until the last one is deleted @slow', async () => {
     await register('old', '0.4.0')
     await owned.query(`insert into gateway_upstreams (name, slots, healthchecks) values ('pool', 10, '{}')`)
     const insert = (failover: boolean) => `insert into gateway_targets (upstream, target, weight, failover)
@@ -298,7 +298,7 @@ describe('nodes that are too old for some rows', () => {
     await register('old', '0.4.0')
   })
 
-  it('prevent the shipped limit-conn, but not a custom plugin of that name @slow', async () => {
+  it('block the shipped limit-conn, but not a custom plugin of that name @slow', async () => {
     const setConfig = (config: Row) => owned.query('update gateway_plugins set config = $1', [config])
     const message = 'nodes with a version before 0.4.0 cannot serve the plugin limit-conn: old'
     await register('old', '0.3.0')
@@ -311,7 +311,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.include('requires-0.4.0')
   })
 
-  it('prevent the shipped canary, but not a custom plugin of that name', async () => {
+  it('block the shipped canary, but not a custom plugin of that name', async () => {
     await register('old', '0.3.0')
     await owned.query(
       `insert into gateway_plugins (name, config, protocols) values ('canary', '{"percentage": 1}', '[]')`,
@@ -324,7 +324,7 @@ describe('nodes that are too old for some rows', () => {
     })
   })
 
-  it('prevent the shipped rate-limiting-advanced, but not a custom plugin of that name @slow', async () => {
+  it('block the shipped rate-limiting-advanced, but not a custom plugin of that name @slow', async () => {
     const setConfig = (config: Row) => owned.query('update gateway_plugins set config = $1', [config])
     const message = 'nodes with a version before 0.4.0 cannot serve the plugin rate-limiting-advanced: old'
     await register('old', '0.3.0')
@@ -339,7 +339,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.include('requires-0.4.0')
   })
 
-  it('prevent the shipped compression, but not a custom plugin of that name @slow', async () => {
+  it('block the shipped compression, but not a custom plugin of that name @slow', async () => {
     const write = () =>
       owned.query('update gateway_plugins set config = $1', [completeConfig(compression, {})])
     const message = 'nodes with a version before 0.4.0 cannot serve the plugin compression: old'
@@ -354,7 +354,7 @@ describe('nodes that are too old for some rows', () => {
   })
 
   for (const plugin of [requestValidator, oasValidation])
-    it(`prevent the shipped ${plugin.name}, but not a custom plugin of that name @slow`, async () => {
+    it(`block the shipped ${plugin.name}, but not a custom plugin of that name @slow`, async () => {
       const setConfig = (config: Row) => owned.query('update gateway_plugins set config = $1', [config])
       const ofShipped = completeConfig(plugin, plugin.example as Row)
       const ofCustom = { api_spec: '{}', api_spec_encoded: true, body_schema: '{}', version: 'draft4' }
@@ -374,7 +374,7 @@ describe('nodes that are too old for some rows', () => {
       await register('old', '0.8.0')
     })
 
-  it('do not prevent a stream route, which 0.2.0 stores too and has no port for @slow', async () => {
+  it('do not block a stream route, which 0.2.0 stores too and has no port for @slow', async () => {
     await register('old', '0.2.0')
     const routes = storedEntities.find(({ name }) => name === 'gateway_routes') as Table
     const route = { protocols: ['tcp'], destinations: [{ port: 5432 }] }
@@ -382,7 +382,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.deep.equal(['requires-0.2.0'])
   })
 
-  it('prevent a route that has or gets an expression, and may register once the last one is gone @slow', async () => {
+  it('block a route that has or gets an expression, and may register once the last one is deleted @slow', async () => {
     const addRoute = (expression: string | null) =>
       owned.query(`insert into gateway_routes (protocols, expression) values ('["http"]', $1)`, [expression])
     const setExpression = (expression: string | null) =>
@@ -403,7 +403,7 @@ describe('nodes that are too old for some rows', () => {
     await register('old', '0.2.0')
   })
 
-  it('prevent templates and custom fields that need Lua, and no others @slow', async () => {
+  it('block templates and custom fields that need Lua, and no others @slow', async () => {
     await register('old', '0.2.0')
     const isRefused = async (name: string, config: Row) => {
       const insert = `insert into gateway_plugins (name, config, protocols) values ($1, $2, '[]')`
@@ -423,7 +423,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await isRefused('request-transformer', { replace: { uri: null } })).to.equal(false)
   })
 
-  it('are kept away by a record that is no migration @slow', async () => {
+  it('are locked out by a record in the migrations table that is not a real migration @slow', async () => {
     await add('a')
     const listed = await listMigrations(database.primary, ownModules)
     expect(listed.flatMap(({ executed }) => executed.map(({ name }) => name)).join()).to.not.include(

@@ -127,7 +127,7 @@ describe('round trips to Postgres', () => {
       return (await catalog.find(entity, lookup, [value])).value
     }
 
-    /** Counts the round trips of the lookups, and checks that each has the answer of a read of its own. */
+    /** Counts the round trips of the lookups, and checks that each has the same result as a separate read. */
     async function countLookups(...lookups: (readonly [prefix: string, value: string])[]): Promise<number> {
       const answers: unknown[] = []
       const count = await relay.countRoundTrips(async () => {
@@ -146,14 +146,14 @@ describe('round trips to Postgres', () => {
         (prefix) => [prefix, id] as const,
       )
 
-    it('is one for a key, its consumer, and the plugins and groups of that consumer', async () => {
+    it('total one for a key, its consumer, and the plugins and groups of that consumer', async () => {
       const id = await insertCaller('ann')
       await insert('gateway_acls', { consumer: id, group: 'admins' })
       await catalog.load('test')
       expect(await countLookups(['gateway_keyauth_credentials_key', 'ann'], ...ofCaller(id))).to.equal(1)
     })
 
-    it('is one with memberships too, which are not read before a consumer group exists', async () => {
+    it('total one with memberships too, which are not read before a consumer group exists', async () => {
       const consumer = await insertCaller('member')
       const count = async () => {
         await catalog.load('test')
@@ -166,14 +166,14 @@ describe('round trips to Postgres', () => {
       expect(await count()).to.equal(1)
     })
 
-    it('is one for the credential of a custom plugin', async () => {
+    it('total one for the credential of a custom plugin', async () => {
       const id = await insertCaller('bob')
       await insert('badges', { consumer: id, code: 'b-1' })
       await catalog.load('test')
       expect(await countLookups(['badges', 'b-1'], ...ofCaller(id))).to.equal(1)
     })
 
-    it("is one for a token of Kong 0.8's APIs, with its application and that one's consumer", async () => {
+    it("total one for a token of Kong 0.8's APIs, with its application and the application's consumer", async () => {
       const id = await insert('consumers', { username: 'cy' })
       await insert('acls', { consumer_id: id, group: 'staff' })
       const application = { consumer_id: id, name: 'app', client_id: 'app', client_secret: 'secret' }
@@ -186,14 +186,14 @@ describe('round trips to Postgres', () => {
       ).to.equal(1)
     })
 
-    it('keeps the rows of an answer that is ahead of the node, once the node has caught up', async () => {
+    it("keeps the rows of a result that is ahead of the node's position, once the node has caught up", async () => {
       await catalog.load('test')
       const id = await insertCaller('dee')
       await find('gateway_keyauth_credentials_key', 'dee')
       expect(await countLookups(...ofCaller(id))).to.equal(0)
     })
 
-    it('does not keep a group that was deleted while the answer was under way', async () => {
+    it('does not keep a group that was deleted while the result was in transit', async () => {
       const id = await insertCaller('eve')
       await catalog.load('test')
       meanwhile = async () => {
@@ -204,7 +204,7 @@ describe('round trips to Postgres', () => {
       expect(await find('gateway_acls_consumer', id)).to.deep.equal([])
     })
 
-    it('leaves a long list to a lookup of its own @slow', async () => {
+    it('fetches a long list in a separate lookup @slow', async () => {
       const id = await insertCaller('fay')
       await test.query(
         `insert into gateway_acls (id, consumer, "group")
@@ -259,7 +259,7 @@ describe('round trips to Postgres', () => {
       })
     }
 
-    it('is ten at most for 30 entities that are created, changed, unchanged or deleted @slow', async () => {
+    it('total at most ten for 30 entities that are created, changed, unchanged or deleted @slow', async () => {
       expect(await countApply(fileOf(5, 10), 'saved')).to.be.at.most(10)
       expect(await countApply(fileOf(1, 10), 'saved')).to.be.at.most(10)
       expect(await countApply(fileOf(1, 10), 'unchanged')).to.be.at.most(10)

@@ -46,7 +46,7 @@ describe('many rows in one transaction', () => {
   const changesOf = (plan: Plan): RowChange[] =>
     writesOf(plan).map(({ kind, before, after }) => ({ entity: table(kind), before, after }))
 
-  it('makes the tables what any plan says, with one event for each row @slow', async () => {
+  it('makes the tables match any plan, with one event for each row @slow', async () => {
     const check = fc.asyncProperty(configuration, async (drafts) => {
       const entries = entriesOf(drafts)
       const planned = await plan(entries)
@@ -82,7 +82,7 @@ describe('many rows in one transaction', () => {
         (error) => error,
       )
 
-  it('refuses changes of a row that another transaction changed, deleted or referred to since', async () => {
+  it('rejects changes of a row that another transaction changed, deleted or referred to since', async () => {
     const before = service('old')
     await store.write(null, (rows) => rows.insert(services, before))
     const since = await head()
@@ -105,7 +105,7 @@ describe('many rows in one transaction', () => {
     expect((await failure(rename, 1e9)).event).to.equal(null)
   })
 
-  it('writes everything or nothing, and names the value that another row has', async () => {
+  it('writes everything or nothing, and reports a duplicate value', async () => {
     const since = await head()
     await store.write(null, (rows) => rows.insert(services, service('taken')))
     const names = Array.from({ length: 2500 }, (_, n) => `many-${n}`)
@@ -118,7 +118,7 @@ describe('many rows in one transaction', () => {
     await store.write(null, (rows) => rows.writeAll(removed, stamp.position))
   })
 
-  it('waits for the deletion of a row that new rows refer to, instead of a deadlock', async () => {
+  it('waits for the deletion of a row that new rows refer to, instead of deadlocking', async () => {
     const owner = service('deleted')
     const plugins = table('plugins')
     const plugin = (name: string): Row => ({

@@ -1,4 +1,5 @@
-// The work of a start, and of the configuration's process, on a Postgres that is full or busy.
+// Tests startup and the child process for large configurations, on a Postgres that is busy or has no free
+// connections.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -24,13 +25,13 @@ import { eventually } from '../../support/wait.ts'
 /** Its comment makes the file large enough for a process of its own. */
 const largeFile = `_format_version: "3.0"\nservices: [{name: one, url: "http://one.test"}]\n# ${'x'.repeat(50_000)}\n`
 
-/** The pauses between attempts pass quickly. */
+/** The pauses between attempts are sped up. */
 const clock = {
   ...systemClock,
   sleep: (ms: number, signal?: AbortSignal) => systemClock.sleep(ms / 50, signal),
 }
 
-describe('a scarce datastore @slow', () => {
+describe('a datastore that is busy or short of connections @slow', () => {
   let test: TestDatabase
   let login: { user: string; password: string }
   let database: Database
@@ -103,7 +104,7 @@ describe('a scarce datastore @slow', () => {
       },
     }) as unknown as Plugin
 
-  it('makes a start wait whose large file meets a statement timeout', async () => {
+  it('makes a starting node wait if its large file hits a statement timeout', async () => {
     await test.query(`
       create function time_out() returns trigger language plpgsql as 'begin raise query_canceled; end';
       create trigger time_out before insert on gateway_services execute function time_out()`)
@@ -119,7 +120,7 @@ describe('a scarce datastore @slow', () => {
     expect(await serviceNames()).to.deep.equal(['one'])
   })
 
-  it('lets a start apply a large file on the only connection', async () => {
+  it('lets a starting node apply a large file on the only connection', async () => {
     await allow(1)
     const applier = await createApplier(createProcesses({ connectTimeoutMs: 3000, queryTimeoutMs: 100 }))
     await applier.start(async (error) => void expect(error).to.have.property('code', 'datastore-away'))
@@ -154,7 +155,7 @@ describe('a scarce datastore @slow', () => {
     expect((await sql`show timezone`.execute(database.primary)).rows).to.deep.equal([{ TimeZone: 'UTC' }])
   })
 
-  it('ends a start after half an hour behind the lock for migrations, unless that start is patient', async () => {
+  it('aborts startup after half an hour of waiting for the migration lock, unless it may wait indefinitely', async () => {
     const other = resources.adopt(openDatabase(test, patientDatabase), (other) => other.stop())
     const [locked, done] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const holding = tryExclusively(other.primary, () => {

@@ -15,7 +15,7 @@ import { until } from '../../support/wait.ts'
 
 const { consumers, plugins } = gatewayTables
 
-describe('a shared commit', () => {
+describe('a commit that several writes share', () => {
   let test: TestDatabase
   let database: Database
   let store: PostgresStore
@@ -54,7 +54,7 @@ describe('a shared commit', () => {
   const stored = async () =>
     (await test.query('select username from gateway_consumers order by 1')).map(({ username }) => username)
 
-  it('makes a change of each write, with its own author, and notifies once', async () => {
+  it('records each write as a separate change with its own author, and notifies once', async () => {
     const payloads: unknown[] = []
     psql.on('notification', ({ payload }) => payloads.push(payload))
     await psql.query('listen troop_public')
@@ -99,7 +99,7 @@ describe('a shared commit', () => {
     ])
   })
 
-  it('does not let two writes exchange their names', async () => {
+  it('does not let two writes swap their names', async () => {
     await madeOf(create('ann'), create('bo'))
     const writes = [
       change(await find('ann'), { username: 'bo' }),
@@ -119,7 +119,7 @@ describe('a shared commit', () => {
     expect(await stored()).to.deep.equal(['ann', 'bo', 'cy'])
   })
 
-  it('waits for the log', async () => {
+  it("waits for the log's lock", async () => {
     await psql.query(
       `begin; insert into gateway_consumers (username) values ('ann'); set constraints all immediate`,
     )
@@ -136,7 +136,7 @@ describe('a shared commit', () => {
     expect(await made).to.deep.equal(['bo'])
   })
 
-  it('locks its subjects before it waits for the log, and reports at once those that are taken', async () => {
+  it('locks the entities of its writes before it waits for the log, and immediately reports those that are already locked', async () => {
     const about = (name: string, ...subjects: string[]) => ({ ...create(name), subjects })
     const isFree = async (subject: string) =>
       (await test.query('select pg_try_advisory_xact_lock($1) as free', [lockKeyOf(subject)]))[0]?.free
@@ -163,7 +163,7 @@ describe('a shared commit', () => {
     ])
   })
 
-  it('returns no more than fits into a socket, so a large cascade runs alone', async () => {
+  it('returns no more data than fits into a socket buffer, so a large cascading delete runs alone', async () => {
     await madeOf(create('ann'))
     const ann = await find('ann')
     await psql.query(
@@ -183,7 +183,7 @@ describe('a shared commit', () => {
     ])
   })
 
-  it('ends the requirement of a version with its last row, whatever went before', async () => {
+  it('lifts a minimum version requirement when its last row is deleted, whatever writes came before', async () => {
     const required = async () =>
       (await test.query(`select name from migrations_core where name ~ '^requires'`)).length
     await madeOf(create('ann'), create('bo'))
@@ -192,7 +192,7 @@ describe('a shared commit', () => {
     expect(await required()).to.equal(0)
   })
 
-  it('returns the row of a write whose trigger changes another row before', async () => {
+  it('returns the row of a write whose trigger changes another row first', async () => {
     await madeOf(create('ann'), create('bo'))
     await psql.query(`
       create function make_way() returns trigger language plpgsql as $$ begin
@@ -205,7 +205,7 @@ describe('a shared commit', () => {
     expect(made).to.deep.equal(['cy', 'bob'])
   })
 
-  it('finds the rows of one turn in their order, also by unset columns', async () => {
+  it('finds the rows of one batch in request order, also by unset columns', async () => {
     await madeOf(create('ann'), create('bo'))
     const filters = [
       { username: 'bo' },
@@ -217,7 +217,7 @@ describe('a shared commit', () => {
     expect(found.map((one) => one?.row.username)).to.deep.equal(['bo', undefined, 'ann', 'ann'])
   })
 
-  it('blames no caller for a value that fails the search of several', async () => {
+  it('does not attribute the error to a caller if one value makes a batched search fail', async () => {
     const searches = [crypto.randomUUID(), 'no id'].map((id) =>
       store.shared.find(plugins, { id }).catch((error) => error),
     )

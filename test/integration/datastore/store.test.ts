@@ -89,7 +89,7 @@ describeWithKeyring('Postgres store', (keys) => {
     expect(await store.read(api, { id: row.id as string })).to.deep.equal(row)
   })
 
-  it('preserves lists, tables, numbers and texts of a configuration', async () => {
+  it('preserves lists, tables, numbers and strings of a configuration', async () => {
     const { row: owner } = await addApi()
     const config = {
       list: ['a', 'b,"c"', ''],
@@ -145,7 +145,7 @@ describeWithKeyring('Postgres store', (keys) => {
     expect(await removeRow(store, api, { name: 'a' })).to.equal(null)
   })
 
-  it('sends two messages to insert a row, and three to change, delete or exchange one', async () => {
+  it('sends two messages to insert a row, and three to change, delete or replace one', async () => {
     await addConsumer({ username: 'a' })
     const { query } = pg.Client.prototype
     let sent = 0
@@ -252,7 +252,7 @@ describeWithKeyring('Postgres store', (keys) => {
       expect(noConsumer).to.include({ attribute: 'consumer_id' })
     })
 
-    it('refuses the same plugin twice for one API and consumer, also without a consumer and concurrently', async () => {
+    it('rejects the same plugin twice for one API and consumer, also without a consumer and concurrently', async () => {
       const { row } = await addApi()
       const add = () => insertRow(store, plugin, { api_id: row.id as string, name: 'p' })
       const results = await Promise.allSettled([add(), add(), add()])
@@ -319,7 +319,7 @@ describeWithKeyring('Postgres store', (keys) => {
     })
   })
 
-  describe('store reads with a stamp', () => {
+  describe('store reads with a stamp (log position and digest)', () => {
     it('returns a stamp also without a row', async () => {
       const { stamp } = await addConsumer({ username: 'a' })
       const nobody = await store.find(consumer, byId, [[unknownId]], 'primary')
@@ -413,7 +413,7 @@ describeWithKeyring('Postgres store', (keys) => {
       expect(primary).to.deep.equal({ inUse: 0, idle: 1, waiting: 0 })
     })
 
-    it('reads the same images from whole tables as events have, whatever the columns', async () => {
+    it('reads the same row images from full tables as events contain, whatever the columns', async () => {
       await test.query(`create table images (
         name text, id uuid primary key default gen_random_uuid(), created_at bigint default 1700000000000, tags jsonb, large bigint default 9007199254740993,
         small smallint, share double precision, price numeric, at timestamptz default now(), uris text[], on_off boolean)`)
@@ -428,7 +428,7 @@ describeWithKeyring('Postgres store', (keys) => {
       await test.query('drop table images')
     })
 
-    it('reads only the rows of a table that every worker has', async () => {
+    it('reads only the rows of a table that every worker preloads', async () => {
       const { row } = await addConsumer({ username: 'a' })
       const { row: general } = await insertRow(store, plugin, { name: 'p' })
       await insertRow(store, plugin, { name: 'p', consumer_id: row.id as string })

@@ -1,4 +1,4 @@
-// The log backwards, a transaction at a time.
+// Reads the change log backwards, one transaction at a time.
 import { expect } from 'chai'
 import { readTransactions, type TransactionRequest } from '../../../src/admin/history/transaction-search.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
@@ -10,7 +10,7 @@ import { openDatabase } from '../../support/event-log/log.ts'
 describe('transactions of the log', () => {
   let test: TestDatabase
   let database: Database
-  /** The head before the writes. */
+  /** The head of the log (its newest position) before the writes. */
   let base: number
 
   before(async () => {
@@ -45,7 +45,7 @@ describe('transactions of the log', () => {
     return { found, before: before === null ? null : before - base }
   }
 
-  it('come newest first, each once', async () => {
+  it('are listed newest first, each once', async () => {
     const found = [
       [6, 6, 6],
       [5, 5, 5],
@@ -55,7 +55,7 @@ describe('transactions of the log', () => {
     expect(await read({})).to.deep.equal({ found, before: 1 })
   })
 
-  it('include the whole one that `before` lies in', async () => {
+  it('include the entire transaction that contains `before`', async () => {
     expect(await read({ before: base + 4, size: 1 })).to.deep.equal({ found: [[2, 2, 4]], before: 2 })
   })
 
@@ -65,7 +65,7 @@ describe('transactions of the log', () => {
     expect((await read({ words: ['hidden'] })).found).to.deep.equal([])
   })
 
-  it('are neither repeated nor skipped if a search ends within one', async () => {
+  it('are neither repeated nor skipped if a search ends within a transaction', async () => {
     const firsts: number[] = []
     let before: number | null | undefined
     while (before !== null) {

@@ -51,7 +51,7 @@ describe('a write transaction @slow', () => {
   const stored = async () =>
     (await test.query('select username from gateway_consumers order by 1')).map(({ username }) => username)
 
-  it('never scans the log, although its plans were made for a short one', async () => {
+  it('never scans the log, although its query plans were made for a short log', async () => {
     const countScans = async () => {
       await inSession('select pg_stat_force_next_flush()')
       return inSession(`select pg_stat_get_numscans('events'::regclass)`)
@@ -76,7 +76,7 @@ describe('a write transaction @slow', () => {
     ])
   })
 
-  it('runs nothing after its first statement has failed, even if the caller goes on', async () => {
+  it('runs nothing after its first statement has failed, even if the caller continues', async () => {
     const writing = database.transaction(
       async (trx) => {
         await sql`select 1 / ${0}`.execute(trx).catch(String)
@@ -89,7 +89,7 @@ describe('a write transaction @slow', () => {
     expect(await stored()).to.deep.equal(['bob'])
   })
 
-  it('prepares its insert once, and goes on after `discard all`', async () => {
+  it('prepares its insert once, and keeps working after `discard all`', async () => {
     await add('ann')
     await add('bob')
     const uses = `select generic_plans + custom_plans as uses from pg_prepared_statements where statement ~ 'insert'`
@@ -121,14 +121,14 @@ describe('a write transaction @slow', () => {
     expect((await add('ann')).events).to.have.length(1)
   })
 
-  it('locks the logged tables also when its guard is planned already', async () => {
+  it('locks the logged tables also when its integrity check is already planned', async () => {
     await add('ann')
     const locks = sql`select from pg_locks where pid = pg_backend_pid() and relation = ${gatewayTables.routes.name}::regclass`
     const { value } = await database.transaction((trx) => locks.execute(trx), { actor: null })
     expect(value.rows).to.have.length(1)
   })
 
-  it('reports a lock, and no outage, if it waits for its subject and then for a row', async () => {
+  it("reports a lock wait, not an outage, if it waits for its entity's lock and then for a row", async () => {
     await add('ann')
     const writers = openDatabase(test, { ...patientDatabase, queryTimeoutMs: 2500 })
     const lockRow = sql`select from gateway_consumers where username = ${'ann'} for update`
@@ -149,7 +149,7 @@ describe('a write transaction @slow', () => {
     expect((await holding.finally(() => writers.stop())).value).to.deep.equal(['55P03', '55P03'])
   })
 
-  it('keeps a limited number of statements, also of failing ones', async () => {
+  it('keeps a limited number of prepared statements, also of failing ones', async () => {
     for (let i = 0; i < preparedMax + 20; i++)
       await sql`${sql.raw(prepared(`select ${i}`))} / ${String(i % 2)}`
         .execute(database.primary)
@@ -158,7 +158,7 @@ describe('a write transaction @slow', () => {
     expect((await add('ann')).events).to.have.length(1)
   })
 
-  it('notices a disabled trigger with a prepared guard', async () => {
+  it('notices a disabled trigger with a prepared integrity check', async () => {
     await add('ann')
     await test.query('alter table gateway_consumers disable trigger log_change')
     const outcome = await add('bob').catch(String)

@@ -42,7 +42,7 @@ describe('events of bulk writes', () => {
     return written.map(({ change }) => change)
   }
 
-  it('are those of single rows, cascades included', async () => {
+  it('equal the events of single-row writes, cascades included', async () => {
     const make = [
       `insert into gateway_consumers (id, created_at, updated_at, username)
        values (${first}, 1, 1, 'a"ü'), (${second}, 1, 1, 'b')`,
@@ -61,7 +61,7 @@ describe('events of bulk writes', () => {
     expect(await test.query('select from gateway_changes')).to.deep.equal([])
   })
 
-  it('print all types of columns as jsonb does @slow', async () => {
+  it('format all types of columns as jsonb does @slow', async () => {
     const make = [
       `insert into gateway_upstreams (id, created_at, updated_at, name, slots, healthchecks, use_srv_name)
        values (${first}, 1, 1, 'u', 10, '{"active": {}}', true)`,
@@ -74,7 +74,7 @@ describe('events of bulk writes', () => {
     for (const at of [0, 1]) expect(bulk[at]).to.have.deep.members(single[at] as object[])
   })
 
-  it('name both rows if an id changes @slow', async () => {
+  it('contain both rows if an id changes @slow', async () => {
     await write('on', `insert into gateway_consumers (id, username) values (${first}, 'a'), (${second}, 'b')`)
     const changes = await write('on', `update gateway_consumers set id = ${third} where username = 'a'`)
     expect(changes.map(({ operation }) => operation)).to.have.members(['create', 'delete'])

@@ -1,4 +1,4 @@
-// The log read as people read it, on a real one.
+// Reads a real change log page by page, as the Admin API does for users.
 import { expect } from 'chai'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { EventPages, type LogRequest, type PageLimits } from '../../../src/event-log/event-pages.ts'
@@ -8,7 +8,7 @@ import { openDatabase } from '../../support/event-log/log.ts'
 describe('log history', () => {
   let test: TestDatabase
   let database: Database
-  /** The head before a test has written anything. */
+  /** The head of the log (its newest position) before a test has written anything. */
   let base: number
 
   beforeEach(async () => {
@@ -46,7 +46,7 @@ describe('log history', () => {
     expect({ until, firstKept }).to.deep.equal({ until: base + 2, firstKept: 0 })
   })
 
-  it('continues after a position, and returns the digest there @slow', async () => {
+  it('continues after a position, and returns the digest at that position @slow', async () => {
     await addConsumers('a', 'b', 'c')
     const all = await read({})
     const page = await read({ after: base + 1, size: 1 })

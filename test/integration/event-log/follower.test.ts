@@ -1,4 +1,4 @@
-// A node in step with a real log: follower, pull and listener together, through faults.
+// Tests that a node follows a real change log through faults, with its follower, pull and listener together.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import {
@@ -43,7 +43,7 @@ describe('log follower on Postgres', () => {
     expect(node.subscriber.transactions.map((events) => events.length)).to.deep.equal([10_000])
   })
 
-  it('learns of a change by any client from a notification, long before the next heartbeat', async () => {
+  it('detects a change by any client from a notification, long before the next heartbeat', async () => {
     node = await startNode(test, { listening: true, heartbeatIntervalMs: 3_600_000 })
     await insert(test, 'by-psql')
     await atHead(node, test)

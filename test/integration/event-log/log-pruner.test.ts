@@ -1,4 +1,4 @@
-// What goes from the log and what stays, on a real one; and a node whose position went.
+// Tests which events the pruner deletes from a real change log, and a node whose position was pruned.
 import { expect } from 'chai'
 import pg from 'pg'
 import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
@@ -10,9 +10,9 @@ import { openDatabase } from '../../support/event-log/log.ts'
 import { atHead, startNode } from '../../support/event-log/log-node.ts'
 import { eventually } from '../../support/wait.ts'
 
-/** Lets nothing go that the tests write. */
+/** Settings that prune nothing that the tests write. */
 const everything: Retention = { keepDays: 90, keepEvents: 1_000_000 }
-/** Lets all go that may. */
+/** Settings that prune as much as is allowed. */
 const nothing: Retention = { keepDays: 90, keepEvents: 0 }
 const stepEvents = 1000
 
@@ -56,7 +56,7 @@ describe('log pruner', () => {
     await test.query('alter table events enable always trigger refuse_change')
   }
 
-  /** Registers a node, in one event, that says that it has applied the log up to `applied`. */
+  /** Registers a node, in one event, that reports that it has applied the log up to `applied`. */
   async function register(name: string, applied: number | null): Promise<void> {
     await test.query(
       `insert into nodes (name, cluster_listening_address, status, applied, ttl_on_failure, version)
@@ -93,7 +93,7 @@ describe('log pruner', () => {
     expect(await log.prune({ ...everything, keepDays: 88.5 }, stepEvents)).to.equal(1)
   })
 
-  it('keeps an old event behind a younger one @slow', async () => {
+  it('keeps an old event that follows a younger one @slow', async () => {
     await write(...ones(4))
     await grow([...Array(start + 1).keys(), start + 2, start + 3], '91 days')
     await log.prune(everything, stepEvents)
@@ -123,7 +123,7 @@ describe('log pruner', () => {
     expect(await positions()).to.deep.equal([start + 3, start + 4])
   })
 
-  it('keeps events that a registered node has not applied, and the last one that it has', async () => {
+  it('keeps events that a registered node has not applied, and the last one that it has applied', async () => {
     await write(...ones(3))
     const applied = await log.head()
     await write(...ones(3))
@@ -179,14 +179,14 @@ describe('log pruner', () => {
     expect(await positions(), 'the newest').to.have.length(4)
   })
 
-  /** Removes all that may go, and says how many events went in each step. */
+  /** Prunes as much as is allowed, and returns the number of events deleted in each step. */
   async function steps(log: PostgresEventLog, eventsMax: number, retention = nothing): Promise<number[]> {
     const removed: number[] = []
     while (removed.at(-1) !== 0) removed.push(await log.prune(retention, eventsMax))
     return removed
   }
 
-  it('deletes in steps that end with a transaction @slow', async () => {
+  it('deletes in steps that end at a transaction boundary @slow', async () => {
     await write(...ones(21 - start), 4, 1, 25, ...ones(12), 1)
     // 12 would cut the transaction of 4, the one of 25 is bigger than a step, the last event stays.
     expect(await steps(log, 12)).to.deep.equal([12, 10, 5, 25, 12, 0])
@@ -211,7 +211,7 @@ describe('log pruner', () => {
     const writer = await connect()
     await writer.query(`set lock_timeout = '2s'; insert into consumers (username) values ('meanwhile')`)
     await holder.query('commit')
-    // What was newest when it began.
+    // This was the newest event when pruning began.
     expect(await pruning).to.equal(start + 5)
     expect(await positions()).to.deep.equal([start + 5, start + 6])
   })

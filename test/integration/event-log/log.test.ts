@@ -77,7 +77,10 @@ describe('event log', () => {
     let writing = true
     const seen: LogEvent[] = []
 
-    /** Tails the log; who sees position n must see the effect of every event up to n in the same snapshot. */
+    /**
+     * Tails the log. A reader that sees position n must see the effect of every event up to n in the same
+     * snapshot.
+     */
     async function tail(): Promise<void> {
       for (let last = before; writing || last < (await head()); ) {
         const { rows } = await reader.query(
@@ -130,7 +133,7 @@ describe('event log', () => {
     ).to.equal(true)
   })
 
-  it('chains digests that a node computes, too, from the bytes that it reads', async () => {
+  it('chains digests that a node can recompute from the bytes that it reads', async () => {
     const before = await log.head()
     await test.query(`insert into consumers (username) values ('Ünïcode ☃ "quoted" \\ 𝄞'), ('b')`)
     const events = await eventsAfter(before.position)
@@ -255,7 +258,7 @@ describe('event log', () => {
   })
 
   for (const level of ['repeatable read', 'serializable']) {
-    it(`refuses isolation level ${level}, whose snapshot would be too old`, async () => {
+    it(`rejects isolation level ${level}, whose snapshot would be too old`, async () => {
       const before = await head()
       const error = await refusal(
         await connect(),
@@ -271,7 +274,7 @@ describe('event log', () => {
     })
   }
 
-  it('refuses TRUNCATE of logged tables and of itself, with the remedy', async () => {
+  it('rejects TRUNCATE of logged tables and of the log itself, and explains the fix', async () => {
     const client = await connect()
     for (const table of ['apis', 'consumers', 'plugins', 'events']) {
       const error = await refusal(client, `truncate ${table} cascade`)
@@ -280,7 +283,7 @@ describe('event log', () => {
     }
   })
 
-  it('refuses changes to events, and deletes except of the oldest ones', async () => {
+  it('rejects updates of events, and deletes of any but the oldest events', async () => {
     const client = await connect()
     await client.query(`insert into consumers (username) values ('1'), ('2')`)
     const error = await refusal(client, `update events set body = '{}'`)
@@ -323,9 +326,9 @@ describe('event log', () => {
        where condeferred and conname <> 'log_change' order by name`,
     )
     expect(others.map(({ name }) => name)).to.deep.equal([
-      // It changes the very row that its transaction has written, and so has locked, before.
+      // This trigger changes only the row that its transaction has already written, and so has locked.
       'log_change_life',
-      // They change a record that nothing changes without the log's lock.
+      // These triggers change a record that is only ever changed under the log's lock.
       'refuse_old_node',
       'require_feature_enter',
       'require_feature_insert',
@@ -375,7 +378,7 @@ describe('event log', () => {
       expect(await read(await log.head())).to.deep.equal({ sizes: [], more: false })
     })
 
-    it('returns a transaction above the page size whole, and requires a reload above the maximum', async () => {
+    it('returns a transaction above the page size in one piece, and requires a reload above the maximum', async () => {
       const from = await log.head()
       await insert(10)
       expect(await read(from)).to.deep.equal({ sizes: [10], more: true })
@@ -403,7 +406,7 @@ describe('event log', () => {
       expect(await read(from, { ...small, pageBytes: 10 })).to.deep.equal({ sizes: [1], more: true })
     })
 
-    it('distinguishes pruned events from another history @slow', async () => {
+    it('distinguishes pruned events from a diverged history @slow', async () => {
       const own = await testDatabase()
       const ownDatabase = openDatabase(own)
       const ownLog = new PostgresEventLog(ownDatabase)

@@ -46,7 +46,7 @@ describe('notification listener', () => {
     expect(node.subscriber.loads).to.deep.equal(['start'])
   })
 
-  it('ignores foreign and malformed notifications @slow', async () => {
+  it('ignores unrelated and malformed notifications @slow', async () => {
     await test.query(`select pg_notify('troop_public', 'not json {'), pg_notify('troop_public', '-1')`)
     await insert(test, 'after')
     await atHead(node, test)

@@ -128,7 +128,7 @@ describe('logical replication @slow', () => {
     ])
   })
 
-  it('logs rows that arrive without the table events', async () => {
+  it('logs replicated rows if the events table is not replicated with them', async () => {
     await blue.query(`insert into gateway_consumers (username) values ('copied')`)
     await subscribe('table gateway_consumers', true)
     await blue.query(`insert into gateway_consumers (username) values ('streamed')`)
@@ -138,7 +138,7 @@ describe('logical replication @slow', () => {
       where body::jsonb ->> 'entity' = 'gateway_consumers' order by position`)
   })
 
-  it('finds a primary key in each table, without which a publication refuses updates', async () => {
+  it('finds a primary key in each table, without which a publication rejects updates', async () => {
     const lacking = await blue.query(`
       select relname from pg_class c where relnamespace = 'public'::regnamespace and relkind = 'r'
         and not exists (select from pg_index where indrelid = c.oid and indisprimary)`)

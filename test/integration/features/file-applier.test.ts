@@ -23,7 +23,7 @@ import { openDatabase } from '../../support/event-log/log.ts'
 import { retryUntil, until } from '../../support/wait.ts'
 
 const { services } = gatewayTables
-/** The intervals of a second pass quickly. */
+/** The one-second intervals are sped up. */
 const clock = {
   ...systemClock,
   sleep: (ms: number, signal?: AbortSignal) => systemClock.sleep(ms / 50, signal),
@@ -44,7 +44,7 @@ class RecordingLogger implements Logger {
   warn = (...line: [string, LogFields?]) => this.#add(...line)
   error = (...line: [string, LogFields?]) => this.#add(...line)
 
-  /** Waits for the next line that begins so, and forgets those before it. */
+  /** Waits for the next line with this prefix, and discards earlier lines. */
   async next(start: string): Promise<LogFields> {
     const find = () => this.lines.findIndex(([sentence]) => sentence.startsWith(start))
     const index = await retryUntil(find, (found) => found >= 0, {
@@ -109,7 +109,7 @@ describe('files that a node applies', () => {
     })
     running.push(applier)
     const write = async (next: string) => {
-      // At once: while a file is written, the log may say so.
+      // The file is replaced atomically, since a partly written file could cause a log line.
       await writeFile(`${path}.new`, next)
       await rename(`${path}.new`, path)
     }
@@ -120,7 +120,7 @@ describe('files that a node applies', () => {
   const insert = (row: Row) => store.write(null, (rows) => rows.insert(services, row))
   const head = async () => (await store.page(services, { columns: ['id'], after: null, size: 1 })).stamp
 
-  it('delete what they created and no longer have, and nothing else @slow', async () => {
+  it('delete the entities that they created and no longer contain, and nothing else @slow', async () => {
     await insert({ name: 'by-hand', protocol: 'http', host: 'a', port: 80 })
     await insert({ name: 'adopted', protocol: 'http', host: 'a', port: 80 })
     const { applier, logger, write } = await prepare('one', fileOf('a', 'b', 'adopted'))
@@ -130,14 +130,14 @@ describe('files that a node applies', () => {
     expect(await logger.next('files applied')).to.include({ create: 2, delete: 0, update: 1 })
     expect(await logger.next('files applied')).to.include({ create: 1, delete: 1 })
     expect(await names()).to.deep.equal(['adopted', 'b', 'by-hand', 'c'])
-    // Gone from the file, then made by hand: not the file's any more.
+    // An entity that left the file and was then created by hand no longer belongs to the file.
     await insert({ name: 'a', protocol: 'http', host: 'a', port: 80 })
     await write(fileOf('d'))
     await logger.next('files applied')
     expect(await names()).to.deep.equal(['a', 'adopted', 'by-hand', 'd'])
   })
 
-  it('name the routes that run without a plugin that was left out, at the start and in the log @slow', async () => {
+  it('cause a warning about routes that run without a skipped plugin, at startup and in the log @slow', async () => {
     const routes = 'routes: [{name: bays, paths: [/bays], plugins: [{name: opa}]}]'
     const { applier, logger } = await prepare('one', `_format_version: "3.0"\n${routes}`)
     const omitted = await applier.start()
@@ -145,7 +145,7 @@ describe('files that a node applies', () => {
     expect(await logger.next('parts of the files were left out')).to.deep.include({ omitted })
   })
 
-  it('are compared in a thread of their own if they are large @slow', async () => {
+  it('are compared in a separate thread if they are large @slow', async () => {
     const model = new GatewayModel({ plugins: [], clock, random: systemRandom })
     const service = serviceOf(
       new GatewayConfiguration({ model, abilities, clock, random: systemRandom, store }),
@@ -162,7 +162,7 @@ describe('files that a node applies', () => {
     await write(fileOf(...Array.from({ length: 2000 }, (_, i) => `many-${i}`)))
     expect(await logger.next('files applied')).to.include({ create: 2000, delete: 1 })
     expect(runs).to.equal(1)
-    // A short text can stand for much, by aliases.
+    // YAML aliases let a short file expand to a large one.
     await write(`${fileOf('a')}\n_ignore: [&text x, ${Array(20).fill('*text')}]`)
     await logger.next('files applied')
     expect(runs).to.equal(2)
@@ -179,14 +179,14 @@ describe('files that a node applies', () => {
     expect(await test.query('select * from applied_file')).to.deep.equal([record])
   })
 
-  it('are written once by nodes that start at once @slow', async () => {
+  it('are written once by nodes that start concurrently @slow', async () => {
     const same = await Promise.all(['one', 'two', 'three'].map((node) => prepare(node, fileOf('a', 'b'))))
     await Promise.all(same.map(({ applier }) => applier.start()))
     const written = await test.query(`select distinct first from events where body like '%start --apply%'`)
     expect(written).to.have.length(1)
   })
 
-  it('replace each other even if both were planned before @slow', async () => {
+  it('replace each other even if both were planned before either was written @slow', async () => {
     const arrived = Promise.withResolvers<void>()
     let count = 0
     const gated = new PostgresStore(database)
@@ -202,7 +202,7 @@ describe('files that a node applies', () => {
     expect(await names()).to.deep.equal([node])
   })
 
-  it('change nothing if they are faulty, and say so once @slow', async () => {
+  it('change nothing if they are invalid, and the error is logged once @slow', async () => {
     const { applier, logger, write } = await prepare('one', fileOf('a'))
     await applier.start()
     const before = await head()
@@ -221,7 +221,7 @@ describe('files that a node applies', () => {
     expect((await head()).position).to.equal(before.position + 2)
   })
 
-  it('may lack entities, unless that would delete some @slow', async () => {
+  it('may contain no entities, unless that would delete some @slow', async () => {
     const { applier, logger, write } = await prepare('one', '_format_version: "2.1"\n_transform: true\n')
     await applier.start()
     await logger.next('files applied')
@@ -232,14 +232,14 @@ describe('files that a node applies', () => {
     expect(await names()).to.deep.equal(['a'])
   })
 
-  it('prevent the start if they are faulty @slow', async () => {
+  it('prevent startup if they are invalid @slow', async () => {
     const { applier } = await prepare('one', `${fileOf('a')}  prot: 5\n`)
     const error = await applier.start().catch((error) => error)
     expect(error).to.include({ code: 'files-refused' })
     expect(error.errors[0]).to.include({ line: 5, entity: 'service a', field: 'prot' })
   })
 
-  it('are applied although another transaction has prevented it once @slow', async () => {
+  it('are applied although another transaction has made the first attempt fail @slow', async () => {
     const own = new PostgresStore(database)
     let count = 0
     own.write = (...args) => {
@@ -251,7 +251,7 @@ describe('files that a node applies', () => {
     expect([count, await names()]).to.deep.equal([2, ['a']])
   })
 
-  it('delay the start while the datastore is away or busy, if the node may wait @slow', async () => {
+  it('delay startup while the datastore is unreachable or busy, if the node may wait @slow', async () => {
     const timeout = new DatastoreError('canceling statement', undefined, '57014')
     const failures = [new DatastoreAway(new Error('refused')), ...Array(5).fill(timeout)]
     const own = new PostgresStore(database)
@@ -263,7 +263,7 @@ describe('files that a node applies', () => {
     expect(await names()).to.deep.equal(['a'])
   })
 
-  it('are read again after an outage that has delayed the start', async () => {
+  it('are read again after an outage that has delayed startup', async () => {
     const failures = [new DatastoreAway(new Error('refused'))]
     const own = new PostgresStore(database)
     own.write = (...args) => (failures.length > 0 ? Promise.reject(failures.shift()) : store.write(...args))
@@ -272,7 +272,7 @@ describe('files that a node applies', () => {
     expect((await logger.next('files applied')).create).to.equal(2)
   })
 
-  it('delay the start until this node has them', async () => {
+  it('delay startup until this node has applied them', async () => {
     let count = 0
     const { applier, logger } = await prepare('one', fileOf('a'), store, () => {
       if (++count < 3) throw new NotReached(2, 1, 5000)
@@ -281,7 +281,7 @@ describe('files that a node applies', () => {
     expect([count, (await logger.next('files applied')).create]).to.deep.equal([3, 1])
   })
 
-  it('delay the start for over a minute until this node has them, if the node may wait @slow', async () => {
+  it('delay startup for over a minute until this node has applied them, if the node may wait @slow', async () => {
     const waits: string[] = []
     let publications = 0
     const { applier } = await prepare('one', fileOf('a'), store, () => {
@@ -292,7 +292,7 @@ describe('files that a node applies', () => {
     expect([waits, publications]).to.deep.equal([['the database is too busy'], 1])
   })
 
-  it('wait for a datastore that is away, unless the node starts @slow', async () => {
+  it('wait for an unreachable datastore, except during startup @slow', async () => {
     let isUnreachable = true
     let failures = 0
     const own = new PostgresStore(database)
@@ -309,7 +309,7 @@ describe('files that a node applies', () => {
     isUnreachable = true
     await two.write(fileOf('b'))
     await two.logger.next('files not applied yet')
-    // The newest counts, once it is back.
+    // The newest version is applied once the datastore is back.
     await two.write(fileOf('c'))
     // The next attempt may have read the files before.
     const since = failures

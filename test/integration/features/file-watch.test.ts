@@ -10,7 +10,7 @@ import { FileWatch } from '../../../src/features/config-files/file-watch.ts'
 describe('watched files', () => {
   let dir: string
   let path: string
-  /** Between two reads. */
+  /** The interval between two reads. */
   let meanwhile: () => unknown
   const clock = {
     ...systemClock,
@@ -34,7 +34,7 @@ describe('watched files', () => {
     return { next, first: await next() }
   }
 
-  it('are given again once they have changed', async () => {
+  it('are delivered again once they have changed', async () => {
     const { first, next } = await watching()
     expect(first).to.deep.equal(['first'])
     const steps = [
@@ -49,7 +49,7 @@ describe('watched files', () => {
     expect(steps).to.be.empty
   })
 
-  it('are not given while a process writes them, however long it pauses @slow', async function () {
+  it('are not delivered while a process writes them, however long it pauses @slow', async function () {
     if (process.platform !== 'linux') this.skip()
     const { next } = await watching()
     const file = await open(path, 'w')
@@ -64,7 +64,7 @@ describe('watched files', () => {
     expect(reads).to.be.at.least(8)
   })
 
-  it('are not given while they grow @slow', async () => {
+  it('are not delivered while they grow @slow', async () => {
     const { next } = await watching()
     let text = ''
     meanwhile = async () => {
@@ -92,7 +92,7 @@ describe('watched files', () => {
     expect(await next()).to.deep.equal(['two'])
   })
 
-  it('are named once in the log if they are mounted alone, and replaced outside @slow', async function () {
+  it('cause one log line if they are bind-mounted individually and replaced on the host @slow', async function () {
     if (process.platform !== 'linux') this.skip()
     // Like a mount, this path leads to the file itself, not to its name.
     await using file = await open(path, 'r')
@@ -114,7 +114,7 @@ describe('watched files', () => {
     expect(replaced).to.deep.equal([mounted])
   })
 
-  it('are missed once, and given when they are back @slow', async () => {
+  it('are reported missing once, and delivered when they reappear @slow', async () => {
     const { next } = await watching()
     await rm(path)
     expect(await next().catch(({ message }) => message)).to.equal(`${path} does not exist`)

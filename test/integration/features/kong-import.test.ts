@@ -1,4 +1,5 @@
-// The rows that an import takes from Kong's tables, and the conditions under which a start imports by itself.
+// The rows that an import takes from Kong's tables, and the conditions under which a node imports
+// automatically at startup.
 
 import { mkdir, mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -80,7 +81,7 @@ describe("the import of Kong's tables @slow", () => {
   }
 
   for (const version of ['3.4', '3.9'] as const) {
-    it(`takes each entity and plugin of ${version} with its id, times and hashes, and no expired row`, async () => {
+    it(`imports each entity and plugin of ${version} with its id, timestamps and hashes, and no expired row`, async () => {
       const { run, rowOf, findings } = await gatewayFor(await filledKong(version))
       const { counts } = (await run().catch((error) => expect.fail([error, ...findings].join('\n')))).value
       const plugins = Object.keys(kongConfigs[version]).length
@@ -106,7 +107,7 @@ describe("the import of Kong's tables @slow", () => {
     })
   }
 
-  it('leaves statistics for the planner in large tables', async () => {
+  it("updates the query planner's statistics for large tables", async () => {
     const { run, test } = await gatewayFor(await filledKong('3.9', 1000))
     await test.query('alter table gateway_keyauth_credentials set (autovacuum_enabled = off)')
     await run()
@@ -115,7 +116,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(await test.query(analyzed)).to.deep.equal([{ n_distinct: -1 }])
   })
 
-  it('refuses an ai-proxy that needs a translation, and names the way around', async () => {
+  it('rejects an ai-proxy that needs format translation, and suggests a workaround', async () => {
     const kong = await filledKong()
     const model = '{"provider": "mistral", "options": {"mistral_format": "ollama"}}'
     await kong.query(
@@ -144,7 +145,7 @@ describe("the import of Kong's tables @slow", () => {
     })
   })
 
-  it('takes the standby targets of Kong 3.12', async () => {
+  it('imports the standby targets of Kong 3.12', async () => {
     const kong = await filledKong()
     await kong.query('alter table targets add failover boolean default true')
     const { run, rowOf } = await gatewayFor(kong)
@@ -152,7 +153,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(await rowOf('targets')).to.include({ failover: true })
   })
 
-  it('imports any declared entity in several batches, ignores the tables of other programs, and names silent nodes', async () => {
+  it('imports any declared entity in several batches, ignores the tables of other programs, and reports unresponsive nodes', async () => {
     const kong = await filledKong()
     await kong.query(`create table konga_users as select 1 as id;
       create table mtls_auth_credentials as select gen_random_uuid() as id,
@@ -166,7 +167,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(await waitForNodes(database, committed, systemClock, 0)).to.deep.equal(['silent'])
   })
 
-  it('waits for a sponsor that registers anew and for its data plane, but for no other new node', async () => {
+  it('waits for a control plane that registers again and for the data plane that it sponsors, but for no other new node', async () => {
     const { run, test, database } = await gatewayFor(await filledKong())
     const registry = new PostgresRegistry(database)
     const node = { address: '127.0.0.1:9', version: '99.0.0', ttlSeconds: 3600, refusesAfterMs: null }
@@ -186,7 +187,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(await missing()).to.deep.equal([])
   })
 
-  it('takes the consumer groups of Kong Enterprise, but none of its developers', async () => {
+  it('imports the consumer groups of Kong Enterprise, but none of its developers', async () => {
     const kong = await filledKong()
     const [consumer, consumer_group] = ['consumers', 'gold'].map((name) => kongId(name))
     await kong.query(`alter table consumers add username_lower text default 'name', add type int default 0;
@@ -210,7 +211,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(members).to.deep.equal([{ consumer, consumer_group }])
   })
 
-  it('warns in a dry run of the problems that requests would meet, and shows no secret', async () => {
+  it('warns in a dry run of the problems that requests would run into, and shows no secret', async () => {
     const kong = await filledKong()
     const plugins = await withLuaPlugin('', 'require("resty.openidc").authenticate()')
     const { transfer, findings } = await gatewayFor(kong)
@@ -237,7 +238,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(findings.join()).not.to.match(/tls_verify|openidc/)
   })
 
-  it('warns in a dry run of aws-lambda with TLS to a host of its own', async () => {
+  it('warns in a dry run of aws-lambda with TLS to a custom host', async () => {
     const kong = await filledKong()
     const { transfer, findings } = await gatewayFor(kong)
     for (const [fields, warns] of [
@@ -255,7 +256,7 @@ describe("the import of Kong's tables @slow", () => {
     }
   })
 
-  it('drops the fields that the schema of a Lua plugin no longer has, and names them', async () => {
+  it('drops the fields that the schema of a Lua plugin no longer has, and reports them', async () => {
     const kong = await filledKong()
     const plugins = await withLuaPlugin(`{ rules = { type = "array",
       elements = { type = "record", fields = { { path = { type = "string" } } } } } }`)
@@ -270,7 +271,7 @@ describe("the import of Kong's tables @slow", () => {
       .and.not.include('HIDDEN')
   })
 
-  it("names the workspace's former id if a plugin sends it", async () => {
+  it("reports the workspace's previous id if a plugin sends it", async () => {
     const kong = await filledKong()
     const [former] = await kong.query('select id from workspaces')
     const { transfer, findings } = await gatewayFor(kong)
@@ -306,7 +307,7 @@ describe("the import of Kong's tables @slow", () => {
       .and.match(/\(db\): protocols: .*add "0.0.0.0:9000" to stream_listen/)
   })
 
-  it('warns of expired certificates, and of the tables of Kong Enterprise that stay behind', async () => {
+  it('warns of expired certificates, and of the tables of Kong Enterprise that are not imported', async () => {
     const kong = await filledKong()
     const tables = ['keyring_meta', 'event_hooks', 'rl_counters']
     for (const table of tables)
@@ -320,7 +321,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(findings.join('\n')).to.match(/^warn ca_certificates .*it has expired/m)
   })
 
-  it("names the values that Kong's keyring has encrypted, and takes none as a caller's secret", async () => {
+  it("reports the values that Kong's keyring has encrypted, and uses none of them as a caller's secret", async () => {
     const kong = await filledKong()
     await kong.query(`update jwt_secrets set secret = '$ke$1$-id-00-00';
       update plugins set config = config || '{"key": "$ke$1$-id-00-00"}' where name = 'loggly'`)
@@ -351,7 +352,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(await rowOf('consumers')).to.include({ custom_id: null })
   })
 
-  it('imports nothing if something is in the way, and names all of it without secrets', async () => {
+  it('imports nothing if there are blockers, and lists all of them without secrets', async () => {
     const kong = await filledKong()
     const { run, rowOf, findings } = await gatewayFor(kong)
     await kong.query(`update keyauth_credentials set key = 'twice'`)
@@ -375,7 +376,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(await rowOf('services')).to.equal(undefined)
   })
 
-  it('imports at a start after a bootstrap and a refusal, unless one of its conditions fails', async () => {
+  it('imports at startup after a bootstrap and after a rejected import, unless one of its conditions fails', async () => {
     const kong = await filledKong()
     const database = connect(kong)
     await migrateDatastore(database, kong08Plugins, services, () => {})
@@ -425,7 +426,7 @@ describe("the import of Kong's tables @slow", () => {
     await migrateDatastore(database, kong08Plugins, services, () => {})
     const own = (text: string) =>
       kong.query(`set search_path = troop_beside_public; ${text}; reset search_path`)
-    // New tables would hold each start back.
+    // New tables would delay each start.
     await own(`update migrations_core_gateway set timestamp = '2020-01-01'`)
     /** Returns the number of imports so far, and the warning. */
     const start = async (settings: Partial<Config> = {}) => {
@@ -438,7 +439,7 @@ describe("the import of Kong's tables @slow", () => {
 
   const replaceKey = `update keyauth_credentials set key = key || '+' where key like 'key-0%'`
 
-  it('imports a changed Kong again only if that loses nothing, and else warns', async () => {
+  it('imports a changed Kong database again only if that loses nothing, and warns otherwise', async () => {
     const { kong, own, start } = await besideKong()
     expect([await start(), await start()]).to.deep.equal(['1 silent', '1 silent'])
     await kong.query(replaceKey)
@@ -463,7 +464,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(await start(), 'Kong is emptied').to.equal('2 silent')
   })
 
-  it('warns of each kind of change without a record, and never imports again', async () => {
+  it('warns of each kind of change if there is no record of the import, and never imports again', async () => {
     const { kong, database, own, start } = await besideKong()
     const source = { options: database.options }
     const changes = [
@@ -494,7 +495,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(await start()).to.equal('1 silent')
   })
 
-  it('goes on warning of a refusal after a script has added a route', async () => {
+  it('keeps warning of a rejected import after a script has added a route', async () => {
     const { kong, own, start } = await besideKong()
     await kong.query(`update plugins set name = 'own' where name = 'cors'`)
     await start()

@@ -1,4 +1,4 @@
-// A database that Kong has used: Troop keeps to a schema of its own.
+// A database that Kong has used: Troop uses only its own schema.
 
 import { expect } from 'chai'
 import { CompiledQuery } from 'kysely'
@@ -53,7 +53,7 @@ describe("a database with Kong's tables", () => {
       union all select typname, xmin::text from pg_type where typnamespace = ${space} order by 1, 2`)
   }
 
-  /** Each call stands for a process of its own. */
+  /** Each call simulates a separate process. */
   async function withDatabase<T>(schema: string | undefined, use: (database: Database) => Promise<T>) {
     const { host, port, user, password, database: name } = test
     const options = { host, port, user, password, database: name, schema, queryTimeoutMs: 60_000 }
@@ -61,7 +61,7 @@ describe("a database with Kong's tables", () => {
     return use(database).finally(() => database.stop())
   }
 
-  /** Returns the lines about Kong. */
+  /** Returns the log lines about Kong. */
   async function migrate(schema?: string): Promise<string[]> {
     const lines: string[] = []
     const report = (line: string) => lines.push(line)
@@ -83,7 +83,7 @@ describe("a database with Kong's tables", () => {
   const readConsumers = 'select username, current_schema() as schema from consumers'
 
   for (const [version, records] of Object.entries(recordTables)) {
-    it(`changes nothing of ${version} by migrations, writes and a reset @slow`, async () => {
+    it(`keeps the tables of ${version} unchanged through migrations, writes and a reset @slow`, async () => {
       await installKong('public', records)
       const before = await snapshot('public')
       await migrate()
@@ -97,7 +97,7 @@ describe("a database with Kong's tables", () => {
     })
   }
 
-  it('is a problem beside an active key, until the tables are dropped @slow', async () => {
+  it("is reported as a problem while a keyring key is active, until Kong's tables are dropped @slow", async () => {
     await installKong('public')
     await withDatabase(undefined, async (database) => {
       const clock = Object.assign(Object.create(systemClock), { sleep: () => systemClock.sleep(10) })
@@ -119,7 +119,7 @@ describe("a database with Kong's tables", () => {
     })
   })
 
-  it('says how to bring the configuration over, until the gateway has an API or a route @slow', async () => {
+  it('gets a hint on importing the configuration, until the gateway has an API or a route @slow', async () => {
     await installKong('public')
     expect((await migrate()).join()).to.include('troop config import-kong')
     expect(await migrate()).to.have.length(1)
@@ -129,7 +129,7 @@ describe("a database with Kong's tables", () => {
     expect(await migrate()).to.deep.equal([])
   })
 
-  it("keeps its data after Kong's schema has been dropped @slow", async () => {
+  it("keeps Troop's data after Kong's schema has been dropped @slow", async () => {
     await installKong('public')
     await migrate()
     await run(addConsumer)
@@ -138,7 +138,7 @@ describe("a database with Kong's tables", () => {
     expect(await run(readConsumers)).to.have.length(1)
   })
 
-  it('stays in public if its tables were there before a bootstrap of Kong @slow', async () => {
+  it("keeps Troop in the public schema if its tables were there before Kong's bootstrap @slow", async () => {
     await migrate()
     await run(addConsumer)
     await test.query(`create table ${recordTables['Kong 3']}`)
@@ -152,7 +152,7 @@ describe("a database with Kong's tables", () => {
     expect(await run('delete from consumers').catch(describeError)).to.include('does not exist')
   })
 
-  it('lets the operator choose if the named schema is that of Kong, and a gateway is in public @slow', async () => {
+  it("lets the operator choose if the configured schema is Kong's, and Troop's tables are in the public schema @slow", async () => {
     await migrate()
     await run(addConsumer)
     await installKong('kong')

@@ -1,4 +1,5 @@
-// A worker's part of a shadow run, with the plans of the real planner and requests on real sockets.
+// Tests a worker's part of a shadow run, which evaluates live requests against a planned configuration. It
+// uses the real planner and real sockets.
 
 import { connect } from 'node:http2'
 import type { Socket } from 'node:net'
@@ -41,7 +42,7 @@ const blocking = definePlugin({
   },
 })
 
-/** Accepts one copy of a request, and refuses all later copies. */
+/** Accepts one copy of a request, and rejects all later copies. */
 const expiring = definePlugin({
   name: 'expiring',
   priority: 1,
@@ -196,7 +197,7 @@ describe('a shadow run in a worker @slow', () => {
       expect(JSON.stringify(findings)).not.to.include('secret')
     })
 
-  describe('with its verdict', () => {
+  describe('in its decision whether to apply', () => {
     const guarded = (config: object) => withOrders({ plugins: [{ name: 'key-auth', config }] })
     const onIdleRoute =
       (name: string, config: object): Edit =>
@@ -298,7 +299,7 @@ describe('a shadow run in a worker @slow', () => {
       ['a lost transformer', [withPlugin('request-transformer', { add: { headers: ['x-token:secret'], querystring: ['t:secret'] } })], [], 'differences', 'query and header x-token', strict],
     ]
     for (const [title, now, planned, reasons, words, choices = {}] of verdicts)
-      it(`${reasons ? 'holds back' : 'passes'} ${title}`, async () => {
+      it(`${reasons ? 'holds back' : 'passes'} the change: ${title}`, async () => {
         await apply(...now)
         const plan = await shadow(...planned)
         const request = () => compare('GET /orders/7', [...key, 'Origin', 'https://a.example'])
@@ -317,7 +318,7 @@ describe('a shadow run in a worker @slow', () => {
       })
   })
 
-  it('takes no refusal of a limit for a difference, and names the changed limit', async () => {
+  it('does not count a rate limit rejection as a difference, and reports the changed limit', async () => {
     await apply(withPlugin('rate-limiting', { year: 1, policy: 'local' }))
     const { notJudged } = await shadow(withPlugin('rate-limiting', { year: 9, policy: 'local' }))
     for (const status of [200, 429]) {
@@ -327,7 +328,7 @@ describe('a shadow run in a worker @slow', () => {
     expect(notJudged).to.deep.equal(['changed plugin rate-limiting'])
   })
 
-  it('leaves the body to the real request, and names the plugin that needs it', async () => {
+  it('leaves the body to the real request, and reports the plugin that needs it', async () => {
     await apply()
     await shadow(
       withOrders({ plugins: [{ name: 'key-auth', config: { key_names: ['k'], key_in_body: true } }] }),
@@ -341,7 +342,7 @@ describe('a shadow run in a worker @slow', () => {
     ])
   })
 
-  it('does not judge a route that needs an open connection', async () => {
+  it('does not evaluate a route that needs an open connection', async () => {
     await apply()
     const route = { name: 'local', expression: 'net.dst.ip == 127.0.0.1' }
     expect((await shadow((file) => file.services[0].routes.push(route))).notJudged).to.deep.equal([
@@ -349,7 +350,7 @@ describe('a shadow run in a worker @slow', () => {
     ])
   })
 
-  it('uses up no number of correlation-id', async () => {
+  it('does not consume a counter value of correlation-id', async () => {
     const ids = withPlugin('correlation-id', { header_name: 'id' })
     await apply(ids)
     await shadow(ids, mistakes.deletion)
@@ -357,7 +358,7 @@ describe('a shadow run in a worker @slow', () => {
     expect(upstream.seen.slice(-2).map(({ headers }) => headers.id?.split('#')[1])).to.deep.equal(['1', '2'])
   })
 
-  it('takes a redirect to a sign-in for a refusal', async () => {
+  it('counts a redirect to a sign-in as a rejection', async () => {
     const config = { issuer: upstream.url, client_id: ['shop'], client_secret: ['secret'] }
     const signIn = withPlugin('openid-connect', config)
     const kinds = async () => (await compare('GET /', ['Accept', 'text/html'])).groups.map(({ kind }) => kind)
@@ -386,7 +387,7 @@ describe('a shadow run in a worker @slow', () => {
     expect([(await compare('GET /')).unknown, gateway.lines]).to.deep.equal([['request-transformer'], []])
   })
 
-  it('takes no credential that expires between the two sides for a difference', async () => {
+  it('does not count a credential that expires between the two evaluations as a difference', async () => {
     await apply()
     gateway.add('plugins', { name: 'expiring', enabled: true, config: {} })
     const { groups } = await shadowed(gateway.gateway, [], () => send('GET /').then(() => send('GET /')))
@@ -399,14 +400,14 @@ describe('a shadow run in a worker @slow', () => {
     expect(groups.map(({ kind }) => kind)).to.deep.equal(['slow'])
   })
 
-  it('does not wait for the position that a client demands', async () => {
+  it('does not wait for the log position that a client requests', async () => {
     await apply()
     await shadow(mistakes.range)
     await send('GET /', ['X-Troop-Min-Position', '999999999'])
     expect(gateway.gateway.takeShadow()).to.include({ compared: 1 })
   })
 
-  it('does not judge a client certificate once its connection has closed', async () => {
+  it('does not evaluate a client certificate once its connection has closed', async () => {
     await apply()
     gateway.add('plugins', { name: 'noting', enabled: true, config: {} })
     const config = { ca_certificates: [random.uuid()] }
@@ -423,7 +424,7 @@ describe('a shadow run in a worker @slow', () => {
     expect([groups, unknown]).to.deep.equal([[], ['noting', 'mtls-auth']])
   })
 
-  it('compares WebSocket handshakes and gRPC calls, and takes no canary for a difference', async () => {
+  it("compares WebSocket handshakes and gRPC calls, and does not count a canary's choice as a difference", async () => {
     const canary = withPlugin('canary', { upstream_uri: '/new', percentage: 50, hash: 'none' })
     const grpc = withRoute({ protocols: ['grpc'], strip_path: false })
     await apply(canary, grpc)
@@ -455,7 +456,7 @@ describe('a shadow run in a worker @slow', () => {
     })
   })
 
-  it('takes no later write for a difference', async () => {
+  it('does not count a later write as a difference', async () => {
     await apply()
     await shadow(mistakes.deletion)
     gateway.catalog.remove('gateway_plugins', () => true)
@@ -463,7 +464,7 @@ describe('a shadow run in a worker @slow', () => {
     expect([response.status, groups]).to.deep.equal([200, []])
   })
 
-  it('sees a rare route beside a busy one, and scales the counts by route', async () => {
+  it('samples a rarely used route next to a busy one, and scales the counts by route', async () => {
     await apply()
     await shadow(mistakes.range)
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -479,7 +480,7 @@ describe('a shadow run in a worker @slow', () => {
     expect([compared, waiting]).to.deep.equal([2, 0])
   })
 
-  it('compares for at most 5 % of its time', async () => {
+  it('spends at most 5% of its time on comparisons', async () => {
     await apply()
     await shadow(mistakes.deletion)
     time.stepMs = 100
@@ -489,7 +490,7 @@ describe('a shadow run in a worker @slow', () => {
     expect((20 * time.stepMs) / (time.nowMs - startMs)).to.be.closeTo(0.05, 0.002)
   })
 
-  it('predicts the route and the status after the apply, or does not judge', async function () {
+  it('predicts the route and status that requests get after the apply, or makes no prediction', async function () {
     this.timeout(10 * this.timeout())
     const plugins = fc.subarray<object>(
       [

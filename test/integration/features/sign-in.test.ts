@@ -1,4 +1,5 @@
-// /auth with a scripted issuer. test/clients/keycloak has the proofs with the page, real nodes and Keycloak.
+// /auth with a scripted issuer. test/clients/keycloak has the end-to-end tests with the Admin UI, real nodes
+// and Keycloak.
 import { Agent } from 'node:http'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -98,7 +99,7 @@ describe('/auth', () => {
 
   const signIn = async (claims?: JsonObject) => send('POST /auth', await approved(claims))
 
-  it('begins with fresh secrets, puts no verifier into the URL, and stores nothing', async () => {
+  it('begins a sign-in with fresh secrets, keeps the PKCE verifier out of the URL, and stores nothing', async () => {
     const { json, headers } = await send('GET /auth')
     expect(Object.fromEntries(new URL(json.url).searchParams)).to.include({
       redirect_uri: 'https://admin.example.com',
@@ -113,7 +114,7 @@ describe('/auth', () => {
     expect(await rows()).to.deep.equal([])
   })
 
-  it('ends in a user with the roles of the groups, whose token works for an hour', async () => {
+  it("finishes a sign-in by creating a user with the groups' roles, whose token works for an hour", async () => {
     const { status, json, headers } = await signIn()
     expect([status, headers['x-troop-applied'], headers['cache-control']]).to.deep.equal([
       201,
@@ -134,21 +135,21 @@ describe('/auth', () => {
     expect((await sendAs(json.user_token, 'GET /services')).status).to.equal(401)
   })
 
-  it('takes claims from the user info, and does without if the issuer refuses it', async () => {
+  it('reads claims from the user info, and continues without it if the issuer rejects the request', async () => {
     issuer.answers.userinfo = [200, { sub: 'ann', ...ann }]
     expect((await signIn({})).status).to.equal(201)
     issuer.answers.userinfo = [401, {}]
     expect((await signIn()).status).to.equal(201)
   })
 
-  it('takes the flag of the user info only for the address that it has there', async () => {
+  it("trusts the user info's verified flag only for the email address in that user info", async () => {
     const { email_verified: _, ...unflagged } = ann
     issuer.answers.userinfo = [200, { sub: 'ann', ...ann }]
     expect((await signIn(unflagged)).status).to.equal(201)
     expect((await signIn({ ...unflagged, email: 'boss@example.com' })).status).to.equal(403)
   })
 
-  it("says that the issuer refuses the client's secret, also behind a challenge", async () => {
+  it('reports that the issuer rejects the client secret, also if the response has a challenge', async () => {
     const own = await approved()
     issuer.intercept = (_request, response) => {
       response.writeHead(401, {
@@ -161,7 +162,7 @@ describe('/auth', () => {
     expect((await send('POST /auth', own)).json.message).to.include('invalid_client')
   })
 
-  it('says what to do about an ID token that is signed with a shared secret', async () => {
+  it('explains what to do about an ID token that is signed with a shared secret', async () => {
     const { url, ...attempt } = (await send('GET /auth')).json
     const document = (await (
       await fetch(`${issuer.url}/.well-known/openid-configuration`)
@@ -177,7 +178,7 @@ describe('/auth', () => {
     expect(json.message).to.include('configure the issuer to use RS256')
   })
 
-  it('signs out one tab alone, and no other kind of token', async () => {
+  it('signs out only the calling tab, and no other kind of token', async () => {
     const [one, other] = [(await signIn()).json.user_token, (await signIn()).json.user_token]
     expect((await send('DELETE /auth')).status).to.equal(401)
     expect((await sendAs(one, 'DELETE /auth')).status).to.equal(204)
@@ -201,13 +202,13 @@ describe('/auth', () => {
     expect(await rows()).to.deep.equal([])
   })
 
-  it('gives the issuer a nonce that differs from the state, and takes its query with or without the mark', async () => {
+  it("gives the issuer a nonce that differs from the state, and accepts the callback's query with or without the question mark", async () => {
     const own = await approved()
     expect(own.nonce).not.to.equal(own.state)
     expect((await send('POST /auth', { ...own, search: own.search.replace('?', '') })).status).to.equal(201)
   })
 
-  it('refuses an ID token of another nonce, client, issuer or key, and a person without a role', async () => {
+  it('rejects an ID token with a wrong nonce, client, issuer or key, and a person without a role', async () => {
     for (const wrong of [{ nonce: 'other' }, { aud: 'other' }, { iss: 'https://other.example.com' }])
       expect((await signIn({ ...ann, ...wrong })).status, JSON.stringify(wrong)).to.equal(401)
     expect((await send('POST /auth', await approved(ann, signingKey('first')))).status).to.equal(401)
@@ -215,7 +216,7 @@ describe('/auth', () => {
     expect(await rows()).to.deep.equal([])
   })
 
-  it('logs why a person was not admitted, with the start of the groups, once for a burst', async () => {
+  it('logs why a person was not admitted, with the first of their groups, once per burst', async () => {
     const groups = ['staff', 'x'.repeat(1000)]
     for (let i = 0; i < 2; i++) await signIn({ ...ann, groups })
     const lines = logged.filter(({ sentence }) => sentence === 'person not admitted')
@@ -224,7 +225,7 @@ describe('/auth', () => {
     expect(lines[0]?.fields.reason).to.include('has no role')
   })
 
-  it("quotes only the start of the issuer's refusal, in the response and in the log", async () => {
+  it("quotes only the start of the issuer's rejection, in the response and in the log", async () => {
     const own = await approved()
     const { json } = await send('POST /auth', {
       ...own,
@@ -235,7 +236,7 @@ describe('/auth', () => {
     expect(json.message.length).to.be.below(600)
   })
 
-  it('and the routes of users take and return what /openapi.json declares @slow', async () => {
+  it('and the user routes accept and return what /openapi.json declares @slow', async () => {
     const { paths }: { paths: Paths } = (await sendAs(emergencyToken, 'GET /openapi.json')).json
     const own = Object.entries(paths).filter(([path]) => /^\/(auth|rbac|userinfo)/.test(path))
     const checker = new ReportChecker(Object.fromEntries(own))
@@ -269,7 +270,7 @@ describe('/auth', () => {
     expect(open).to.have.members(['get /auth', 'post /auth'])
   })
 
-  it('takes a code once, and only with the secrets of its own attempt', async () => {
+  it('accepts a code once, and only with the secrets of its own attempt', async () => {
     const [own, other] = [await approved(), await approved()]
     for (const name of ['search', 'state', 'nonce', 'verifier'])
       expect((await send('POST /auth', { ...own, [name]: other[name] })).status, name).to.equal(401)
@@ -278,7 +279,7 @@ describe('/auth', () => {
     expect((await send('POST /auth', own)).json.message).to.include('invalid_grant')
   })
 
-  it('refuses a body that is incomplete or large', async () => {
+  it('rejects a body that is incomplete or large', async () => {
     const own = await approved()
     for (const name of Object.keys(own))
       expect((await send('POST /auth', { ...own, [name]: null })).status, name).to.equal(400)
@@ -297,7 +298,7 @@ describe('/auth', () => {
     expect(issuer.calls).to.deep.equal([])
   })
 
-  it('redeems 16 codes at once, and more when those have ended @slow', async () => {
+  it('redeems at most 16 codes concurrently, and more when those have finished @slow', async () => {
     const own = await approved()
     const held: { destroy(): void }[] = []
     issuer.intercept = ({ socket }) => held.push(socket) > 0
@@ -310,7 +311,7 @@ describe('/auth', () => {
     expect((await send('POST /auth', own)).status).to.equal(201)
   })
 
-  it('signs a person in while another address has 16 redemptions under way @slow', async () => {
+  it('signs a person in while another client address has 16 code redemptions in progress @slow', async () => {
     const [own, other] = [await approved(), await approved()]
     const held: { destroy(): void }[] = []
     issuer.intercept = ({ socket }) => held.push(socket) > 0
@@ -347,7 +348,7 @@ describe('/auth', () => {
     expect([(await signIn()).status, issuer.authorization]).to.deep.equal([201, undefined])
   })
 
-  it('answers 503 while the issuer is away, and recovers', async () => {
+  it('responds with 503 while the issuer is unreachable, and recovers', async () => {
     issuer.isUnreachable = true
     expect(await send('GET /auth')).to.include({ status: 503 })
     issuer.isUnreachable = false
@@ -355,7 +356,7 @@ describe('/auth', () => {
     expect((await signIn()).status).to.equal(201)
   })
 
-  it("keeps the issuer's documents over a reload, unless the trusted authorities change", async () => {
+  it("keeps the issuer's documents across a reload, unless the trusted CAs change", async () => {
     await signIn()
     await reload({ ...conf, clientSecret: 'rotated' })
     await signIn()
@@ -366,7 +367,7 @@ describe('/auth', () => {
     expect(issuer.count('openid-configuration')).to.equal(2)
   })
 
-  it('is announced by each 401, and is an unknown path without the setting', async () => {
+  it('is advertised in each 401 response, and is an unknown path if sign-in is not configured', async () => {
     const challenge = async () => (await send('GET /services')).headers['www-authenticate']
     expect(await challenge()).to.equal('Bearer realm="troop", OpenID realm="troop"')
     await reload(undefined)

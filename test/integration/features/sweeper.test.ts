@@ -1,4 +1,4 @@
-// Rows of entities that end: tokens, which nodes cache, and codes, which nobody does.
+// Tests rows that expire: tokens, which nodes cache, and authorization codes, which no node caches.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'

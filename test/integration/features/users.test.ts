@@ -1,4 +1,4 @@
-// /rbac/users and /userinfo: input, responses and refusals.
+// /rbac/users and /userinfo: input, responses and rejections.
 import { expect } from 'chai'
 import { usersUnknown } from '../../../src/admin/server/errors.ts'
 import type { UserSource } from '../../../src/admin/server/user-request.ts'
@@ -43,7 +43,7 @@ describe('users at the Admin API', () => {
   })
   afterEach(() => admin.stop())
 
-  /** @param body  a text is sent as a form */
+  /** @param body  a string is sent as a form */
   async function ask(request: string, body?: JsonObject | string, token = 'root', headers = {}) {
     const [method = '', path = ''] = request.split(' ')
     const type = typeof body === 'string' ? 'application/x-www-form-urlencoded' : 'application/json'
@@ -76,7 +76,7 @@ describe('users at the Admin API', () => {
     expect([roles.map(({ name }: JsonObject) => name), await rights()]).to.deep.equal([['read-only'], 'read'])
   })
 
-  it('names the field of a bad value, and stores nothing', async () => {
+  it('reports the field of an invalid value, and stores nothing', async () => {
     const bad: JsonObject[] = [
       { name: null },
       { name: 'oidc:mira' },
@@ -97,13 +97,13 @@ describe('users at the Admin API', () => {
     expect(await store.count(usersTable)).to.equal(0)
   })
 
-  it('refuses a taken token without showing the hash', async () => {
+  it('rejects a token that is already in use without showing the hash', async () => {
     await ask('POST /rbac/users', { name: 'mira', user_token: ownToken })
     const { status, text } = await ask('POST /rbac/users', { name: 'other', user_token: ownToken })
     expect([status, /[\da-f]{64}/.test(text)]).to.deep.equal([409, false])
   })
 
-  it('changes only what a PATCH names, and neither name nor token', async () => {
+  it('changes only the fields in a PATCH, and never the name or the token', async () => {
     const { user_token, ...user } = (await ask('POST /rbac/users', { name: 'mira', roles: 'admin', ttl: 60 }))
       .body
     expect((await ask('PATCH /rbac/users/mira', 'comment=ops')).body).to.deep.equal({
@@ -119,7 +119,7 @@ describe('users at the Admin API', () => {
     expect((await ask('DELETE /rbac/users/mria')).status).to.equal(404)
   })
 
-  it('refuses a token from the moment at which it expires', async () => {
+  it('rejects a token from the moment at which it expires', async () => {
     await ask('POST /rbac/users', { name: 'job', user_token: ownToken, ttl: 60 })
     await clock.advance(59_999)
     expect((await ask('GET /userinfo', undefined, ownToken)).body).to.deep.equal({
@@ -143,7 +143,7 @@ describe('users at the Admin API', () => {
     expect(created.headers.get('cache-control')).to.equal('no-store')
   })
 
-  it('refuses a token of the settings for a user, since deleting the user would not revoke it', async () => {
+  it("rejects a user's token that equals a token in the settings, since deleting the user would not revoke it", async () => {
     const { status, body } = await ask('POST /rbac/users', { name: 'mira', user_token: longToken })
     expect(status).to.equal(409)
     expect(body.message).to.include("defined in the node's settings")
@@ -158,7 +158,7 @@ describe('users at the Admin API', () => {
     expect(first.next).to.include('size=2')
   })
 
-  it('shows no role that a later version has stored', async () => {
+  it('hides unknown roles that a later version has stored', async () => {
     const { id } = (await ask('POST /rbac/users', { name: 'mira', user_token: ownToken })).body
     await store.write('test', (rows) =>
       rows.update(usersTable, { id }, async (row) => ({ ...row, roles: ['auditor', 'admin'] })),
@@ -167,7 +167,7 @@ describe('users at the Admin API', () => {
     expect((await ask('GET /rbac/users/mira/roles')).body.roles).to.have.length(1)
   })
 
-  it('gives the tokens of the settings their roles', async () => {
+  it('gives the tokens in the settings their roles', async () => {
     expect((await ask('GET /userinfo')).body).to.deep.include({
       kind: 'token',
       name: 'ops',
@@ -186,7 +186,7 @@ describe('users at the Admin API', () => {
     expect(store.actors).to.deep.equal(['ops', 'user:plugins'])
   })
 
-  it('answers 503 if the node cannot tell, but not to probes or to a token of the settings', async () => {
+  it('responds with 503 if the node cannot verify a user, but not to probes or to a token from the settings', async () => {
     users.find = () => Promise.reject(usersUnknown())
     const answers = [
       await ask('GET /', undefined, ownToken),

@@ -1,5 +1,5 @@
-// Both ends of a link on real sockets, from settings and files as people save them. openssl makes the
-// certificates of authorities.
+// Tests both ends of a link (the connection from a data plane to a control plane) on real sockets, with
+// realistic settings and files. openssl creates the CA certificates.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer as createHttpServer } from 'node:http'
 import { createServer as createHttpsServer, get } from 'node:https'
@@ -36,14 +36,14 @@ const shared = (validTo?: number): Files => {
   return { cert, key }
 }
 
-describe('the TLS of a link', () => {
+describe('TLS between a data plane and its control plane', () => {
   let resources: CleanupStack
   let dir: string
   let lines: string[]
   let aheadMs: number
   const clock = Object.assign(Object.create(systemClock), {
     now: () => Date.now() + aheadMs,
-    // The tests call `refresh`, and a file is whole when they do.
+    // The tests call `refresh`, and a file is completely written when they do.
     sleep: (ms: number, signal: AbortSignal) => systemClock.sleep(ms > 100 ? 1e6 : 0, signal),
   })
   const logger = captureLines((line) => lines.push(JSON.stringify(line)))
@@ -125,7 +125,7 @@ describe('the TLS of a link', () => {
   const closed = (stream: Duplex) => eventually(() => expect(stream.destroyed).to.equal(true))
 
   describe('with a shared certificate', () => {
-    it('reaches the second address of a name after a dial to the first one was given up', async () => {
+    it('reaches the second address of a name after a dial to the first one has timed out', async () => {
       const files = shared()
       const twins = resources.use(
         'twins',
@@ -140,7 +140,7 @@ describe('the TLS of a link', () => {
       expect(stream).to.have.property('remoteAddress', host)
     })
 
-    it('takes files with a BOM, CRLF, indentation and comments', async () => {
+    it('accepts files with a BOM, CRLF, indentation and comments', async () => {
       const files = shared()
       const saved = (text: string) => `\ufeff${text.replaceAll('\n', '\r\n')}\r\n\r\n`
       const hub = await controlPlane({ cert: saved(files.cert), key: saved(files.key) })
@@ -148,7 +148,7 @@ describe('the TLS of a link', () => {
       await (await dataPlane({ ...files, cert: indented })).dial(hub.address)
     })
 
-    it('names a certificate that differs or has expired, at the end that can mend it', async () => {
+    it('reports a certificate that differs or has expired, on the node where it can be fixed', async () => {
       const [ours, theirs, expired] = [shared(), shared(), shared(Date.now() - dayMs)]
       const hub = await controlPlane({ ...ours, cert: ours.cert + expired.cert })
       const failureOf = async (files: Files) => (await dataPlane(files)).failure(hub.address)
@@ -183,7 +183,7 @@ describe('the TLS of a link', () => {
       expect(await stolen.failure(hub.address)).to.include('rejected this node')
     })
 
-    it('warns 30 days before the expiry, and closes the link at it', async () => {
+    it('warns 30 days before the expiry, and closes the link when the certificate expires', async () => {
       const files = shared(Date.now() + 31 * dayMs)
       const hub = await controlPlane(files)
       const link = await (await dataPlane(files)).dial(hub.address)
@@ -195,7 +195,7 @@ describe('the TLS of a link', () => {
       await closed(link)
     })
 
-    it('keeps the former files while the new ones are empty, cut off or no pair, and says so', async () => {
+    it('keeps the previous files while the new ones are empty, truncated or mismatched, and logs that', async () => {
       const files = shared()
       const [hub, edge] = [await controlPlane(files), await dataPlane(files)]
       const link = await edge.dial(hub.address)
@@ -212,7 +212,7 @@ describe('the TLS of a link', () => {
       expect([hub.certificates.problems, link.destroyed]).to.deep.equal([[], false])
     })
 
-    it('tells a wrong port from a Kong, and tells a Kong that it is wrong here', async () => {
+    it('distinguishes a wrong port from a Kong node, and tells a connecting Kong that it is not supported', async () => {
       const files = shared()
       const edge = await dataPlane(files)
       const failureAt = async (server: Server) => edge.failure(await listening(server))
@@ -237,7 +237,7 @@ describe('the TLS of a link', () => {
       expect(streams).to.have.lengthOf(0)
     })
 
-    it('logs no health check, and names the PROXY protocol of a load balancer at both ends', async () => {
+    it("does not log health checks, and reports a load balancer's PROXY protocol at both ends", async () => {
       const files = shared()
       const { address } = await controlPlane(files)
       for (const check of [connect(address), connectTls({ ...address, rejectUnauthorized: false })])
@@ -257,7 +257,7 @@ describe('the TLS of a link', () => {
       expect(lines[0]).to.match(/127\.0\.0\.1:\d+.*must not send the PROXY protocol/)
     })
 
-    it('admits a data plane while silent connections take all places for handshakes @slow', async () => {
+    it('admits a data plane while silent connections occupy all handshake slots @slow', async () => {
       const files = shared()
       const [{ address }, edge] = [await controlPlane(files), await dataPlane(files)]
       const silent = Array.from({ length: handshakesMax }, () => connect(address).on('error', () => {}))
@@ -267,7 +267,7 @@ describe('the TLS of a link', () => {
       expect(lines.join()).to.include(`${handshakesMax} handshakes are in progress`)
     })
 
-    it('names the server without the final dot of its host', async () => {
+    it("sends the server name without the host's trailing dot", async () => {
       const files = shared()
       const names: string[] = []
       const server = createTlsServer({
@@ -285,7 +285,7 @@ describe('the TLS of a link', () => {
       expect(names).to.deep.equal(['hub.test'])
     })
 
-    it('dials through the outgoing proxy, and names its refusal', async () => {
+    it('dials through the outgoing proxy, and reports if the proxy rejects the tunnel', async () => {
       const files = shared()
       const proxy = resources.use('proxy', await new ForwardProxy().start())
       const address = { host: 'hub.test', port: (await controlPlane(files)).address.port }
@@ -297,12 +297,12 @@ describe('the TLS of a link', () => {
     })
   })
 
-  describe('with an authority', () => {
+  describe('with a CA', () => {
     const named = { TROOP_CLUSTER_SERVER_NAME: 'hub.test' }
     let issuing: OpensslIssuer
     let root: Issued
     let hubs: Files
-    // OpenSSL tells authorities of the same name apart only by the identifiers of their keys.
+    // OpenSSL distinguishes CAs of the same name only by the identifiers of their keys.
     const authority = (name: string, by?: Issued) =>
       issuing.issue(`/CN=${name}`, {
         ...(by && { by }),
@@ -324,7 +324,7 @@ describe('the TLS of a link', () => {
     })
     after(() => issuing.stop())
 
-    it('admits only clients of the authority, and only a control plane with the dialled name', async () => {
+    it('admits only clients that the CA has signed, and only a control plane with the dialled name', async () => {
       const hub = await controlPlane(hubs)
       const failureOf = async (files: Files, settings = named) =>
         (await dataPlane(files, settings)).failure(hub.address)
@@ -346,7 +346,7 @@ describe('the TLS of a link', () => {
       )
     })
 
-    it('looks for an address in cluster_server_name, and not for the dialled one @slow', async () => {
+    it('verifies an IP address in cluster_server_name instead of the dialled address @slow', async () => {
       const certified = async (ip: string) => {
         const issued = issuing.issue('/CN=hub', { by: root, extensions: [`subjectAltName=IP:${ip}`] })
         return (await controlPlane({ ...issued, ca: root.cert })).address
@@ -356,7 +356,7 @@ describe('the TLS of a link', () => {
       expect(await edge.failure(await certified(host))).to.include('does not match cluster_server_name')
     })
 
-    it('works with two authorities that have signed each other @slow', async () => {
+    it('works with two CAs that have signed each other @slow', async () => {
       const other = authority('Other')
       const crossed = (name: string, own: Issued, by: Issued) =>
         issuing.authority(name, { by, flags: ['-key', `${own.path}.key`] }).cert
@@ -365,7 +365,7 @@ describe('the TLS of a link', () => {
       await (await dataPlane({ ...leaf('edge'), ca }, named)).dial(hub.address)
     })
 
-    it('does not take a certificate for the shared one that it quotes', async () => {
+    it('does not mistake a certificate for the shared one because it embeds that certificate', async () => {
       const files = shared()
       const quote = `1.2.3.4=DER:${Buffer.from(`\n${files.cert}`).toString('hex')}`
       const forged = issuing.issue('/CN=localhost', { extensions: [quote] })
@@ -373,7 +373,7 @@ describe('the TLS of a link', () => {
       expect(await edge.failure((await controlPlane(files)).address)).to.include('rejected this node')
     })
 
-    it('closes the link of a removed name, also of the last one @slow', async () => {
+    it('closes the link of a name that is no longer allowed, even if it was the last allowed name @slow', async () => {
       const names = (list: string) => ({
         TROOP_CLUSTER_MTLS: 'pki_check_cn',
         TROOP_CLUSTER_ALLOWED_COMMON_NAMES: list,
@@ -389,7 +389,7 @@ describe('the TLS of a link', () => {
       await closed(links[1])
     })
 
-    it('closes the links of a replaced authority, although the new one has its name @slow', async () => {
+    it('closes the links of a replaced CA, although the new CA has the same name @slow', async () => {
       const next = authority('Shop')
       const hub = await controlPlane({ ...hubs, ca: root.cert + next.cert })
       const [old, fresh] = [await dataPlane(leaf('old'), named), await dataPlane(leaf('new', next), named)]

@@ -1,4 +1,4 @@
-// The Admin routes of acl, and what its configuration may be.
+// The Admin routes of acl, and the validation of its configuration.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
@@ -32,7 +32,7 @@ describe('/consumers/{consumer}/acls', () => {
     describe(`with ${encoding} bodies`, () => {
       const send: ReturnType<typeof sendAs> = (...request) => sendAs(admin, encoding)(...request)
 
-      it('adds a group by POST and PUT, and refuses an entry without a group [contract 353]', async () => {
+      it('adds a group by POST and PUT, and rejects an entry without a group [contract 353]', async () => {
         for (const method of ['POST', 'PUT']) {
           const made = await send(method, collection, { group: method })
           expect(made.status).to.equal(201)
@@ -49,7 +49,7 @@ describe('/consumers/{consumer}/acls', () => {
         expect(told(reply)).to.deep.equal([200, { ...made, group: 'pro' }])
       })
 
-      it('refuses the same group twice for one consumer, by POST, PUT and PATCH @slow', async () => {
+      it('rejects the same group twice for one consumer, by POST, PUT and PATCH @slow', async () => {
         const made = await make()
         const other = await make({ group: 'other' })
         for (const method of ['POST', 'PUT'])
@@ -77,7 +77,7 @@ describe('/consumers/{consumer}/acls', () => {
     expect(replies.find(({ status }) => status === 400)?.body).to.deep.equal(twice)
   })
 
-  it('refuses an empty group [contract 354]', async () => {
+  it('rejects an empty group [contract 354]', async () => {
     const made = await make()
     const reply = await admin.form('PATCH', collection + made.id, 'group')
     expect(told(reply)).to.deep.equal([400, { group: 'group is not a string' }])
@@ -93,7 +93,7 @@ describe('/consumers/{consumer}/acls', () => {
     for (const row of made) expect((await admin.get(collection + row.id)).body).to.deep.equal(row)
   })
 
-  it('deletes an entry once, and refuses an id that is not a UUID [contract 355]', async () => {
+  it('deletes an entry once, and rejects an id that is not a UUID [contract 355]', async () => {
     const made = await make()
     for (const method of ['GET', 'DELETE']) {
       const malformed = await admin.fetch(method, `${collection}blah`)
@@ -141,7 +141,7 @@ describe('/consumers/{consumer}/acls', () => {
       const made = await post('config.whitelist=a, b')
       expect(made.body.config).to.deep.equal({ whitelist: ['a', 'b'] })
       const one = `${path}/${made.body.id}`
-      // What counts is what comes of a change.
+      // Validation applies to the result of a change.
       expect(told(await admin.form('PATCH', one, 'config.blacklist=c'))).to.deep.equal([400, both])
       const changed = await admin.form('PATCH', one, 'config.whitelist=&config.blacklist=c')
       expect(changed.body.config).to.deep.equal({ whitelist: [], blacklist: ['c'] })

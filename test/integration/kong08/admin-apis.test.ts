@@ -50,13 +50,13 @@ describe('/apis', () => {
         }
       })
 
-      it('refuses an invalid host [contract 10]', async () => {
+      it('rejects an invalid host [contract 10]', async () => {
         const reply = await send('POST', '/apis', { request_host: '/httpbin', upstream_url })
         expect(reply.status).to.equal(400)
         expect(reply.body).to.deep.equal({ request_host: 'Invalid value: /httpbin' })
       })
 
-      it('refuses a name, host or path of another API, by POST and by PUT without id [contract 11, 16]', async () => {
+      it('rejects a name, host or path of another API, by POST and by PUT without id [contract 11, 16]', async () => {
         const api = await make()
         for (const method of ['POST', 'PUT']) {
           const reply = await send(method, '/apis/', {
@@ -76,7 +76,7 @@ describe('/apis', () => {
         expect(reply.body.name).to.equal('api')
       })
 
-      it('refuses a PUT with id but without created_at [contract 13]', async () => {
+      it('rejects a PUT with id but without created_at [contract 13]', async () => {
         const { id } = await make()
         const reply = await send('PUT', '/apis/', { id, name: 'b', request_host: 'b.com', upstream_url })
         expect(reply.status).to.equal(400)
@@ -153,7 +153,7 @@ describe('/apis', () => {
         expect((await admin.get('/apis/api')).body).to.deep.equal(api)
       })
 
-      it('unsets an attribute by a blank value, so that two APIs can lack it', async () => {
+      it('unsets an attribute by an empty value, so that two APIs can lack it', async () => {
         for (const n of ['a', 'b']) {
           await make({ name: n, request_host: `${n}.com`, request_path: `/${n}`, upstream_url })
           const reply = await send('PATCH', `/apis/${n}`, { request_path: '' })
@@ -162,7 +162,7 @@ describe('/apis', () => {
         }
       })
 
-      it('refuses a PATCH without attributes', async () => {
+      it('rejects a PATCH without attributes', async () => {
         await make()
         const reply = await send('PATCH', '/apis/api', {})
         expect(reply.status).to.equal(400)
@@ -257,7 +257,7 @@ describe('/apis', () => {
       expect(new Set(seen).size).to.equal(10)
     })
 
-    it('reads the last offset in the query string, as clients append next to the old one [contract 18] @slow', async () => {
+    it('reads the last offset in the query string, as clients append a new offset to the old one [contract 18] @slow', async () => {
       const { next } = (await admin.get('/apis?size=3')).body
       const offset = new URL(next).searchParams.get('offset')
       const second = await admin.get(next.slice(admin.origin.length))
@@ -280,7 +280,7 @@ describe('/apis', () => {
       expect((await get({ size: 2 })).data).to.have.length(2)
     })
 
-    it('refuses unknown attributes, malformed ids and negative sizes [contract 19]', async () => {
+    it('rejects unknown attributes, malformed ids and negative sizes [contract 19]', async () => {
       const refused = {
         'foo=bar': { foo: 'unknown field' },
         'id=abc': { id: 'abc is not a valid uuid' },
@@ -308,7 +308,7 @@ describe('/apis', () => {
     })
   })
 
-  it('publishes a write before it responds with the position of its event', async () => {
+  it('propagates a write before it responds with the position of its event', async () => {
     const positions = async () =>
       (await admin.test.query('select position from events order by position')) as { position: number }[]
     const make = await admin.json('POST', '/apis', { request_host: 'a.com', upstream_url })

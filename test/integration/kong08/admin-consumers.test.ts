@@ -42,7 +42,7 @@ describe('/consumers', () => {
         }
       })
 
-      it('refuses a consumer without username and custom_id [contract 47, 52]', async () => {
+      it('rejects a consumer without username and custom_id [contract 47, 52]', async () => {
         for (const method of ['POST', 'PUT']) {
           const reply = await send(method, '/consumers/', {})
           expect(reply.status).to.equal(400)
@@ -50,7 +50,7 @@ describe('/consumers', () => {
         }
       })
 
-      it('refuses a username or custom_id that is taken [contract 48, 52, 133, 138]', async () => {
+      it('rejects a username or custom_id that is already in use [contract 48, 52, 133, 138]', async () => {
         await makeConsumer('bob', { custom_id: '7' })
         const username = await send('POST', '/consumers/', { username: 'bob' })
         expect(username.status).to.equal(409)
@@ -145,7 +145,7 @@ describe('rows of any collection', () => {
 
   const total = async (query = '') => (await admin.get(`/consumers${query}`)).body.total
 
-  it('lists all errors of a refused row by attribute, and stores nothing [contract 139]', async () => {
+  it('lists all errors of a rejected row by attribute, and stores nothing [contract 139]', async () => {
     const wrong = { username: 5, custom_id: [], extra: 1 }
     const { status, body } = await admin.json('POST', '/consumers', wrong)
     expect(status).to.equal(400)
@@ -229,7 +229,7 @@ describe('/consumers/{consumer}/key-auth', () => {
     })
   }
 
-  it('refuses an empty key [contract 172]', async () => {
+  it('rejects an empty key [contract 172]', async () => {
     const made = await make()
     const reply = await admin.form('PATCH', collection + made.id, 'key')
     expect(reply.status).to.equal(400)
@@ -277,7 +277,7 @@ describe('/consumers/{consumer}/key-auth', () => {
     expect(reply.body).to.deep.equal({ ...made, key: 'new' })
   })
 
-  it('deletes a key once, and refuses an id that is not a UUID [contract 173] @slow', async () => {
+  it('deletes a key once, and rejects an id that is not a UUID [contract 173] @slow', async () => {
     const made = await make()
     const malformed = await admin.delete(`${collection}blah`)
     expect(malformed.status).to.equal(400)
@@ -293,7 +293,7 @@ describe('/consumers/{consumer}/key-auth', () => {
     expect((await admin.fetch('POST', '/consumers/unknown/key-auth', broken)).status).to.equal(404)
   })
 
-  it('refuses a key of another consumer', async () => {
+  it('rejects a key of another consumer', async () => {
     await make()
     const reply = await admin.json('POST', '/consumers/alice/key-auth', { key: '1234' })
     expect(reply.status).to.equal(409)

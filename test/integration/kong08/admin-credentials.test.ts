@@ -1,4 +1,4 @@
-// The Admin routes of credentials that are made like keys, kind by kind.
+// The Admin routes of credentials that work like keys, for each kind.
 import { generateKeyPairSync } from 'node:crypto'
 import { expect } from 'chai'
 import { Redaction } from '../../../src/admin/server/redaction.ts'
@@ -17,12 +17,12 @@ interface Kind {
   /** The attribute that is unique. */
   readonly name: string
   readonly secret: string
-  /** What must be given. */
+  /** The required attributes. */
   readonly required?: readonly string[]
   readonly body: JsonObject
-  /** Attributes of a new one besides those that were given. */
+  /** The attributes that a new credential gets besides the given ones. */
   readonly defaults: JsonObject
-  /** Under which attribute an id that is none is told. */
+  /** The attribute under which a malformed id is reported. */
   readonly wrongId: 'id' | 'message'
 }
 
@@ -123,13 +123,13 @@ for (const { path, entity, name, secret, required, body, defaults, wrongId } of 
       })
     }
 
-    it(`refuses an empty ${name} [contract 197, 236]`, async () => {
+    it(`rejects an empty ${name} [contract 197, 236]`, async () => {
       const made = await make()
       const reply = await admin.form('PATCH', collection + made.id, name)
       expect(told(reply)).to.deep.equal([400, { [name]: `${name} is not a string` }])
     })
 
-    it(`refuses a ${name} that another consumer has`, async () => {
+    it(`rejects a ${name} that another consumer has`, async () => {
       await make()
       const reply = await admin.json('POST', `/consumers/alice/${path}`, { ...body, [secret]: 'another' })
       expect(told(reply)).to.deep.equal([409, { [name]: `already exists with value '${body[name]}'` }])
@@ -146,7 +146,7 @@ for (const { path, entity, name, secret, required, body, defaults, wrongId } of 
       for (const row of [one, two]) expect((await admin.get(collection + row.id)).body).to.deep.equal(row)
     })
 
-    it('deletes a credential once, and refuses an id that is not a UUID [contract 198, 237, 255, 330]', async () => {
+    it('deletes a credential once, and rejects an id that is not a UUID [contract 198, 237, 255, 330]', async () => {
       const made = await make()
       const malformed = await admin.delete(`${collection}blah`)
       expect(told(malformed)).to.deep.equal([400, { [wrongId]: 'blah is not a valid uuid' }])
@@ -372,7 +372,7 @@ describe('basic-auth passwords', () => {
 })
 
 describe('hmac-auth configuration', () => {
-  it('refuses a negative clock_skew [contract 239]', async () => {
+  it('rejects a negative clock_skew [contract 239]', async () => {
     await admin.test.query('delete from apis')
     await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url: 'http://a.com' })
     const post = (config: JsonObject) => admin.json('POST', '/apis/a/plugins', { name: 'hmac-auth', config })
@@ -390,7 +390,7 @@ describe('hmac-auth configuration', () => {
 })
 
 describe('name lists of key-auth and jwt', () => {
-  it('splits lists of names at commas and blanks', async () => {
+  it('splits lists of names at commas and spaces', async () => {
     await admin.test.query('delete from apis')
     await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url: 'http://a.com' })
     for (const [name, list] of [

@@ -48,7 +48,7 @@ describe('Admin API of oauth2', () => {
       })
     }
 
-    it('refuses an application without a name or redirect URI [contract 327]', async () => {
+    it('rejects an application without a name or redirect URI [contract 327]', async () => {
       const missing = { redirect_uri: 'redirect_uri is required', name: 'name is required' }
       for (const method of ['POST', 'PUT']) {
         expect(told(await admin.json(method, applications, {}))).to.deep.equal([400, missing])
@@ -124,7 +124,7 @@ describe('Admin API of oauth2', () => {
       })
     }
 
-    it('refuses other token types, negative durations and unknown applications', async () => {
+    it('rejects other token types, negative durations and unknown applications', async () => {
       const body = { credential_id: unknownId, expires_in: 10 }
       const foreign = await admin.json('POST', tokens, body)
       expect(told(foreign)).to.deep.equal([
@@ -171,7 +171,7 @@ describe('Admin API of oauth2', () => {
       expect([status, made.id]).to.deep.equal([201, unknownId])
     })
 
-    it('deletes a token once, and refuses an id that is not a UUID', async () => {
+    it('deletes a token once, and rejects an id that is not a UUID', async () => {
       const { id } = await makeToken()
       const malformed = [400, { message: 'blah is not a valid uuid' }]
       expect(told(await admin.delete('/oauth2_tokens/blah'))).to.deep.equal(malformed)
@@ -245,7 +245,7 @@ describe('Admin API of oauth2', () => {
       'config.mandatory_scope': 'To set a mandatory scope you also need to create available scopes',
     }
 
-    it('refuses mandatory_scope without scopes [contract 339] @slow', async () => {
+    it('rejects mandatory_scope without scopes [contract 339] @slow', async () => {
       expect((await post({ mandatory_scope: false })).status).to.equal(201)
       await admin.test.query('delete from plugins')
       for (const wrong of [{}, { scopes: [] }, { scopes: ' ,' }, { scopes: [' '] }]) {
@@ -261,7 +261,7 @@ describe('Admin API of oauth2', () => {
       expect(told(taken)).to.deep.equal([400, needsScopes])
     })
 
-    it('splits scopes at commas and blanks', async () => {
+    it('splits scopes at commas and spaces', async () => {
       const made = await post({ scopes: ['read write', ' admin '] })
       expect(made.body.config.scopes).to.deep.equal(['read', 'write', 'admin'])
     })

@@ -72,7 +72,7 @@ describe('plugin configurations', () => {
         }
       })
 
-      it('refuses a plugin configuration without a name [contract 30, 37]', async () => {
+      it('rejects a plugin configuration without a name [contract 30, 37]', async () => {
         for (const method of ['POST', 'PUT']) {
           const reply = await send(method, collection, {})
           expect(reply.status).to.equal(400)
@@ -156,7 +156,7 @@ describe('plugin configurations', () => {
         })
       })
 
-      it('refuses a rate limit that is missing, or lower for a longer period [contract 365, 366]', async () => {
+      it('rejects a rate limit that is missing, or lower for a longer period [contract 365, 366]', async () => {
         const post = (config: JsonObject) => send('POST', collection, { name: 'rate-limiting', config })
         const none = 'You need to set at least one limit: second, minute, hour, day, month, year'
         const order = 'The limit for hour cannot be lower than the limit for second'
@@ -232,7 +232,7 @@ describe('plugin configurations', () => {
     expect((await admin.get(`/plugins/${unknownId}`)).status).to.equal(404)
   })
 
-  it('refuses a PUT that would take a plugin configuration from another API', async () => {
+  it('rejects a PUT that would take a plugin configuration from another API', async () => {
     const made = await make({ name: 'key-auth' })
     await admin.json('POST', '/apis', { name: 'b', request_host: 'b.com', upstream_url })
     const reply = await admin.json('PUT', '/apis/b/plugins', made)
@@ -261,7 +261,7 @@ describe('plugin configurations', () => {
     expect((await admin.get('/plugins')).body.total).to.equal(0)
   })
 
-  it('refuses the same plugin twice for one API and consumer [contract 148]', async () => {
+  it('rejects the same plugin twice for one API and consumer [contract 148]', async () => {
     const { id } = (await admin.json('POST', '/consumers', { username: 'bob' })).body
     for (const consumer of [{}, { consumer_id: id }]) {
       const body = { name: 'rate-limiting', config: { minute: 1 }, ...consumer }
@@ -272,7 +272,7 @@ describe('plugin configurations', () => {
     }
   })
 
-  it('refuses an unknown API or consumer [contract 133, 149]', async () => {
+  it('rejects an unknown API or consumer [contract 133, 149]', async () => {
     const limit = { name: 'rate-limiting', config: { minute: 1 } }
     const consumer = await admin.json('POST', collection, { ...limit, consumer_id: unknownId })
     expect(consumer.status).to.equal(404)
@@ -285,7 +285,7 @@ describe('plugin configurations', () => {
     expect(malformed.body).to.deep.equal({ consumer_id: 'abc is not a valid uuid' })
   })
 
-  it('refuses a consumer for a plugin that runs before authentication', async () => {
+  it('rejects a consumer for a plugin that runs before authentication', async () => {
     const { id } = (await admin.json('POST', '/consumers', { username: 'bob' })).body
     const reply = await admin.json('POST', collection, { name: 'key-auth', consumer_id: id })
     expect(reply.status).to.equal(400)
@@ -318,7 +318,7 @@ describe('plugin configurations', () => {
     }
   })
 
-  it('refuses a malformed plugin id in the path', async () => {
+  it('rejects a malformed plugin id in the path', async () => {
     for (const path of [collection, '/plugins/']) {
       for (const bad of ['abc', unknownId.replace('4', 'A'), '%00']) {
         const reply = await admin.get(path + bad)
@@ -378,7 +378,7 @@ describe('plugin configurations', () => {
       expect((await admin.get(`/plugins/${made.body.id}`)).status).to.equal(404)
     })
 
-    it('refuses a global configuration for a consumer if the plugin does not support it', async () => {
+    it('rejects a global configuration for a consumer if the plugin does not support it', async () => {
       for (const path of ['/plugins', '/consumers/bob/plugins']) {
         const reply = await admin.json('POST', path, { name: 'key-auth', consumer_id: bob.id as string })
         expect(reply.status).to.equal(400)
@@ -396,7 +396,7 @@ describe('plugin configurations', () => {
       expect((await admin.json('POST', collection, limit)).status, 'of an API').to.equal(201)
     })
 
-    it("refuses a blank or missing api_id in a change of an API's plugin", async () => {
+    it("rejects a blank or missing api_id in a change of an API's plugin", async () => {
       const made = await make({ name: 'key-auth' })
       const required = { api_id: 'api_id is required' }
       for (const api_id of ['', null]) {
@@ -413,7 +413,7 @@ describe('plugin configurations', () => {
   })
 })
 
-describe('a doubtful plugin configuration', () => {
+describe('a valid but suspicious plugin configuration', () => {
   let admin: TestAdmin
   before(async () => {
     admin = await startAdminOnPostgres({ plugins: [cors] })
@@ -501,7 +501,7 @@ describe('plugin configurations of 0.1.0', () => {
     ['ldap-auth', { ...directory, attribute: 'user name' }, 'config.attribute: expected one word'],
   ]
   for (const [name, config, warning] of formerlyValid) {
-    it(`accepts what 0.1.0 accepted, and warns if it is doubtful: ${name} ${JSON.stringify(config)}`, async () => {
+    it(`accepts what 0.1.0 accepted, and warns if it is suspicious: ${name} ${JSON.stringify(config)}`, async () => {
       const { status, body, headers } = await admin.json('POST', '/plugins', { name, config })
       expect(status).to.equal(201)
       expect(body.config).to.deep.include(config)

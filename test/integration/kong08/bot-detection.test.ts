@@ -35,7 +35,7 @@ describe('bot-detection', () => {
     return answers.map(({ status }) => status)
   }
 
-  it('refuses known bots, and accepts other clients and requests without User-Agent', async () => {
+  it('rejects known bots, and accepts other clients and requests without User-Agent', async () => {
     configure({})
     const refused = await get(crawler)
     expect([refused.status, refused.body]).deep.equal([403, '{"message":"Forbidden"}\n'])
@@ -43,19 +43,19 @@ describe('bot-detection', () => {
     expect((await get()).status).equal(200)
   })
 
-  it('also refuses clients on the blacklist, consistently', async () => {
+  it('also rejects clients on the blacklist, consistently', async () => {
     configure({ blacklist: ['^curl/\\d', 'Chrome/1[0-3]\\d'] })
     for (let i = 0; i < 2; i++) {
       expect(await statuses('curl/8', 'libcurl/8', browser, 'Chrome/131')).deep.equal([403, 200, 200, 403])
     }
   })
 
-  it('accepts clients on the whitelist that would be refused otherwise', async () => {
+  it('accepts clients on the whitelist that would be rejected otherwise', async () => {
     configure({ whitelist: ['Googlebot', 'me$'], blacklist: ['Google', 'it is'] })
     expect(await statuses(crawler, 'it is me', 'Google', 'bingbot')).deep.equal([200, 200, 403, 403])
   })
 
-  it('ignores empty patterns, which a released version stored', async () => {
+  it('ignores empty patterns that an earlier release has stored', async () => {
     configure({ blacklist: ['scraper', ''] })
     expect(await statuses(browser, 'scraper')).deep.equal([200, 403])
     configure({ whitelist: ['good', ''] })
@@ -80,7 +80,7 @@ describe('bot-detection', () => {
     expect([status, body]).deep.equal([400, '{"message":"Only one User-Agent header allowed"}\n'])
   })
 
-  it('refuses a malformed pattern in the Admin API, and every request if SQL has stored one', async () => {
+  it('rejects a malformed pattern in the Admin API, and every request if SQL has stored one', async () => {
     const check = (config: JsonObject) =>
       validate({ fields: botDetection.config }, config, { mode: 'create' }, systemRandom)
     expect(() => check({ whitelist: ['a+b', 'b'], blacklist: [] })).not.throw()

@@ -24,7 +24,7 @@ describe('correlation-id configuration of an API', () => {
     })
   })
 
-  it('refuses unknown id generators and malformed header names', () => {
+  it('rejects unknown id generators and malformed header names', () => {
     expect(faults({ generator: 'tracker' })).deep.equal({
       generator: '"tracker" is not allowed. Allowed values are: "uuid", "uuid#counter"',
     })

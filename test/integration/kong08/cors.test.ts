@@ -5,7 +5,7 @@ import { cors } from '../../../src/kong08/plugins/cors.ts'
 import { validate } from '../../../src/model/tables/validate.ts'
 
 describe('cors configuration of an API', () => {
-  it('normalises an origin like browsers, and refuses a malformed one', () => {
+  it('normalises an origin like browsers, and rejects a malformed one', () => {
     const origin = (text: string) =>
       validate({ fields: cors.config }, { origin: text }, { mode: 'create' }, systemRandom).origin
     expect(['https://App.example/', '*', 'null', 'example.com'].map(origin)).deep.equal([
@@ -17,7 +17,7 @@ describe('cors configuration of an API', () => {
     expect(() => origin('a\nb')).throw('expected one origin such as https://app.example.com')
   })
 
-  it('refuses malformed header values and methods', () => {
+  it('rejects malformed header values and methods', () => {
     const check = (config: JsonObject) =>
       validate({ fields: cors.config }, config, { mode: 'create' }, systemRandom)
     for (const wrong of [{ headers: ['a b'] }, { exposed_headers: ['a:'] }]) {

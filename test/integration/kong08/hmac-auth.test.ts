@@ -78,7 +78,7 @@ describe('hmac-auth', () => {
     ['the fields in another order', () => good().replace(/(username="bobs"), (.*?),/, '$2, $1,')],
   ]
   for (const [what, value] of unreadable) {
-    it(`refuses ${what} in either header [contract 202, 204-208, 217-223]`, async () => {
+    it(`rejects ${what} in either header [contract 202, 204-208, 217-223]`, async () => {
       for (const place of ['authorization', 'proxy-authorization']) {
         expect(told(await send({ date, [place]: value() })), place).deep.equal(refused(unverifiable))
       }
@@ -196,7 +196,7 @@ describe('hmac-auth', () => {
     expect((await send({ date, authorization })).status).equal(200)
   })
 
-  it("replaces the client's identity headers by the consumer's [contract 226]", async () => {
+  it("replaces the client's identity headers with the consumer's [contract 226]", async () => {
     const lies = { 'x-consumer-id': 'eve', 'x-credential-username': 'eve' }
     const { headers } = seen(await send({ date, authorization: good(), ...lies }))
     expect(headers).include({
@@ -219,7 +219,7 @@ describe('hmac-auth', () => {
     for (const headers of cases) expect((await send(headers)).status, JSON.stringify(headers)).equal(200)
   })
 
-  it('refuses a signed date that is not recent beside a recent one that is not signed [contract 232, 233]', async () => {
+  it('rejects a stale signed date that comes with a recent unsigned date [contract 232, 233]', async () => {
     for (const [name, other] of [
       ['date', 'x-date'],
       ['x-date', 'date'],
@@ -233,7 +233,7 @@ describe('hmac-auth', () => {
     }
   })
 
-  it('refuses a wrong, truncated, extended or malformed signature', async () => {
+  it('rejects a wrong, truncated, extended or malformed signature', async () => {
     const bytes = Buffer.from(sign(`date: ${date}`), 'base64')
     const more = Buffer.concat([bytes, Buffer.from('x')])
     for (const signature of [
@@ -248,7 +248,7 @@ describe('hmac-auth', () => {
     }
   })
 
-  it('refuses every signature for a credential without a secret', async () => {
+  it('rejects every signature for a credential without a secret', async () => {
     for (const secret of [null, '']) {
       gateway.catalog.put('hmacauth_credentials', { ...row, secret })
       const authorization = signingHeader('bobs', 'date', signatureOf(`date: ${date}`, ''))
@@ -256,7 +256,7 @@ describe('hmac-auth', () => {
     }
   })
 
-  it('refuses a repeated credentials header', async () => {
+  it('rejects a repeated credentials header', async () => {
     const raw = ['Host', 'test', 'Date', date, 'Authorization', good(), 'Authorization', good()]
     expect(told(await ask(gateway.port, '/', { headers: raw }))).deep.equal(refused(unverifiable))
   })
@@ -275,7 +275,7 @@ describe('hmac-auth', () => {
       .not.include('authorization')
   })
 
-  it('accepts a signature again only until its date expires, and for the same text', async () => {
+  it('accepts a repeated signature only until its date expires, and for the same text', async () => {
     const clock = new ManualClock()
     clock.advance(Date.now())
     await gateway.stop()
@@ -320,7 +320,7 @@ describe('hmac-auth', () => {
     expect(await status('bobs', 'new')).equal(403)
   })
 
-  it('responds with 503 while the credential is unknown', async () => {
+  it('responds with 503 while the credential cannot be looked up', async () => {
     gateway.catalog.onLookup = (key) => {
       if (key === 'hmacauth_credentials:bobs') throw new LookupUnavailable(key)
     }

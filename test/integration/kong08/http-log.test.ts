@@ -1,4 +1,4 @@
-// http-log against receivers that are good, slow, away, hanging and rude, on real sockets.
+// http-log against receivers that are healthy, slow, unreachable, hanging or misbehaving, on real sockets.
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import https from 'node:https'
@@ -22,7 +22,7 @@ describe('http-log', () => {
   let receiver: Upstream
   let gateway: TestGateway
   let api: Row
-  /** What the receiver was sent, and by which requests. */
+  /** The records that the receiver got, and the requests that carried them. */
   let records: JsonObject[]
   let heads: { method: string; url: string; headers: string[] }[]
 
@@ -42,7 +42,7 @@ describe('http-log', () => {
     await upstream.stop()
   })
 
-  /** The receiver keeps each record and answers as `answer` says. */
+  /** The receiver keeps each record and responds as `answer` specifies. */
   function takeRecords(answer = (response: ServerResponse) => void response.end()): void {
     receiver.answer = (request, response) => {
       const chunks: Buffer[] = []
@@ -61,7 +61,7 @@ describe('http-log', () => {
     all.map(({ request }) => (isObject(request) ? request.uri : undefined))
   const dropped = () => gateway.lines.flatMap(({ fields }) => (fields.dropped as number | undefined) ?? [])
 
-  it('sends each record in the format of 0.8, also of refused requests [contract 455]', async () => {
+  it('sends each record in the format of 0.8, also of rejected requests [contract 455]', async () => {
     add({ http_endpoint: `${receiver.url}/logs/in?token=t0k#left-out` })
     await call('/get?x=1')
     gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
@@ -120,7 +120,7 @@ describe('http-log', () => {
     expect(heads[0]?.headers).include.members(['Authorization', `Basic ${btoa('me:p@ss:')}`])
   })
 
-  it('logs refused records, and sends the next ones without delay', async () => {
+  it('logs records that the receiver rejects, and sends the next ones without delay', async () => {
     takeRecords((response) => void response.writeHead(records.length < 3 ? 503 : 204).end())
     add({ http_endpoint: receiver.url })
     for (let i = 0; i < 3; i++) {
@@ -221,7 +221,7 @@ describe('http-log', () => {
   describe('http-log with a raw TCP receiver', () => {
     let server: Server
     let connections: number
-    /** Told each request that came whole, with its connection and its number there. */
+    /** Called for each complete request, with its connection and its number on that connection. */
     let react: (socket: Socket, nth: number) => void
     const answer = 'HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n'
 
@@ -234,7 +234,7 @@ describe('http-log', () => {
         socket.on('data', (chunk) => {
           text += chunk
           for (let whole = /\r\n\r\n(\{.*?\})(?=PO|$)/s.exec(text); whole; whole = null) {
-            if (!isWhole(whole[1] as string)) return
+            if (!isComplete(whole[1] as string)) return
             text = ''
             records.push(JSON.parse(whole[1] as string))
             react(socket, ++nth)
@@ -262,7 +262,7 @@ describe('http-log', () => {
         if (nth === 1) socket.write(answer)
         else socket.destroy()
       }
-      // The second one on each connection finds it closed, and is sent once more on a new one.
+      // The second record on each connection finds it closed, and is sent once more on a new one.
       for (let i = 0; i < 4; i++) {
         const { length } = records
         await call(`/${i}`)
@@ -308,7 +308,7 @@ describe('http-log', () => {
       expect(faults({})).deep.equal({ http_endpoint: 'http_endpoint is required' })
     })
 
-    it("refuses an endpoint that it can't send to", () => {
+    it("rejects an endpoint that it can't send to", () => {
       expect(faults({ http_endpoint: 'a' })).deep.equal({ http_endpoint: 'http_endpoint is not a url' })
       const protocols = { http_endpoint: 'Supported protocols are HTTP and HTTPS' }
       expect(faults({ http_endpoint: 'ftp://a' })).deep.equal(protocols)
@@ -319,7 +319,7 @@ describe('http-log', () => {
   })
 })
 
-function isWhole(text: string): boolean {
+function isComplete(text: string): boolean {
   try {
     JSON.parse(text)
     return true

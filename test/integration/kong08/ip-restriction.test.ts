@@ -31,7 +31,7 @@ describe('ip-restriction', () => {
     return answers.map(({ status }) => status)
   }
 
-  it('refuses addresses on the blacklist, and accepts others [contract 386]', async () => {
+  it('rejects addresses on the blacklist, and accepts others [contract 386]', async () => {
     add({ blacklist: ['127.0.0.1', '5.5.5.5'] })
     const answered = await ask(gateway.port, '/')
     expect([answered.status, answered.body]).deep.equal([
@@ -49,7 +49,7 @@ describe('ip-restriction', () => {
     expect(await statuses('5.5.5.5', '5.5.5.6', '5.5.5.7')).deep.equal([200, 200, 403])
   })
 
-  it('refuses all addresses of a range [contract 388]', async () => {
+  it('rejects all addresses of a range [contract 388]', async () => {
     add({ blacklist: ['127.0.0.0/24', '2001:db8::/32'] })
     expect((await ask(gateway.port, '/')).status).equal(403)
     expect(await statuses('127.0.1.1', '2001:db8::1', '2001:db9::1', '::ffff:127.0.0.9')).deep.equal([
@@ -75,7 +75,7 @@ describe('ip-restriction', () => {
     expect(asked.map(({ status }) => status)).deep.equal([200, 403])
   })
 
-  it('refuses every request if SQL has stored a malformed list', async () => {
+  it('rejects every request if SQL has stored a malformed list', async () => {
     add({ blacklist: ['hello'] })
     expect(await statuses('5.5.5.5')).deep.equal([503])
   })

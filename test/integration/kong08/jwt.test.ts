@@ -1,4 +1,5 @@
-// jwt on real sockets. Good tokens are made by jose, a library of others; bad ones by hand.
+// jwt on real sockets. Valid tokens come from the third-party library jose, and invalid ones are built by
+// hand.
 import { generateKeyPairSync, type KeyObject, sign as signBytes } from 'node:crypto'
 import { expect } from 'chai'
 import { type JWTPayload, SignJWT } from 'jose'
@@ -63,10 +64,10 @@ describe('jwt', () => {
   const told = ({ status, body }: RawResponse) => [status, JSON.parse(body)]
   const refused = (status: number, message: string) => [status, { message }]
 
-  /** By jose. */
+  /** Signs a token with jose. */
   const sign = (claims: JWTPayload, alg = 'HS256', key: KeyObject | Uint8Array = Buffer.from(secret)) =>
     new SignJWT(claims).setProtectedHeader({ alg, typ: 'JWT' }).sign(key)
-  /** By hand, so that it can be wrong. */
+  /** Builds a token by hand, so that it can be invalid. */
   const craft = (
     header: JsonObject,
     claims: string | JsonObject,
@@ -126,7 +127,7 @@ describe('jwt', () => {
       const token = craft({ alg: algorithm }, { iss: 'bobs' }, secret, digest)
       expect(told(await send(token)), algorithm).deep.equal(wrong)
     }
-    // What everybody knows, the public key, is not a secret to sign with.
+    // The public key is known to everybody, so it must not work as an HMAC secret.
     const rsa_public_key = pemOf(pairs.RS.publicKey)
     addSecret(gateway.addConsumer('eve'), { key: 'rs', algorithm: 'RS256', rsa_public_key })
     const confused = craft(good, { iss: 'rs' }, rsa_public_key)
@@ -184,7 +185,7 @@ describe('jwt', () => {
     }
   })
 
-  it('refuses every token for a secret that decodes to nothing', async () => {
+  it('rejects every token for a secret that decodes to nothing', async () => {
     configure({ secret_is_base64: true })
     for (const bad of ['!!!', '====', '-*-', 'A', 'A==']) {
       addSecret(bob, { key: bad, secret: bad })
@@ -207,7 +208,7 @@ describe('jwt', () => {
     expect((await send(token)).status).equal(200)
   })
 
-  it('refuses a repeated token, as the upstream might read the other one', async () => {
+  it('rejects a repeated token, as the upstream might read the other one', async () => {
     const token = await sign({ iss: 'bobs' })
     const twice = refused(401, 'Bad token; given more than once')
     expect(told(await get(`/?jwt=${token}&jwt=${token}`))).deep.equal(twice)
@@ -248,14 +249,14 @@ describe('jwt', () => {
     expect((await send(await sign({ iss: 'ann' }, 'RS256', other.privateKey))).status).equal(403)
   })
 
-  it('refuses every token for a public key that is malformed or of another algorithm', async () => {
+  it('rejects every token for a public key that is malformed or of another algorithm', async () => {
     const keys = [null, 'no key', pemOf(pairs.ES256.publicKey), pemOf(pairs.ES384.publicKey)]
     for (const [i, rsa_public_key] of keys.entries()) {
       addSecret(bob, { key: `rs-${i}`, algorithm: 'RS256', rsa_public_key })
       const token = await sign({ iss: `rs-${i}` }, 'RS256', pairs.RS.privateKey)
       expect(told(await send(token)), String(i)).deep.equal(refused(403, 'Invalid signature'))
     }
-    // A signature that is right, on another curve than the algorithm's.
+    // A valid signature, but on a different curve than the algorithm's.
     const { publicKey, privateKey } = pairs.ES384
     addSecret(bob, { key: 'es', algorithm: 'ES256', rsa_public_key: pemOf(publicKey) })
     const signed = craft({ alg: 'ES256' }, { iss: 'es' }).replace(/\.[^.]*$/, '')
@@ -293,14 +294,14 @@ describe('jwt', () => {
     expect((await send(token)).status).equal(200)
   })
 
-  it('responds with 403 to a token of a deleted consumer, and names its id', async () => {
+  it("responds with 403 to a token of a deleted consumer, and reports the consumer's id", async () => {
     gateway.catalog.remove('consumers', () => true)
     expect(told(await send(await sign({ iss: 'bobs' })))).deep.equal(
       refused(403, "Could not find consumer for 'iss=bobs'"),
     )
   })
 
-  it('responds with 503 while the credential is unknown', async () => {
+  it('responds with 503 while the credential cannot be looked up', async () => {
     gateway.catalog.onLookup = (key) => {
       if (key === 'jwtauth_credentials:bobs') throw new LookupUnavailable(key)
     }
@@ -322,7 +323,7 @@ describe('jwt', () => {
       expect(told(await send(endless))).deep.equal([403, { exp: number }])
     })
 
-    it('responds with 403 to a token that has expired, in this second, too, or is not valid yet [contract 251, 259]', async () => {
+    it('responds with 403 to a token that has expired, even within the current second, or is not valid yet [contract 251, 259]', async () => {
       expect(await outcome({ exp: now - 1, nbf: 0 })).deep.equal([403, { exp: 'token expired' }])
       expect(await outcome({ exp: now, nbf: now })).deep.equal([403, { exp: 'token expired' }])
       expect(await outcome({ exp: now + 60, nbf: now + 60 })).deep.equal([
@@ -374,7 +375,7 @@ describe('jwt', () => {
       })
     }
 
-    it('refuses claims in invalid UTF-8', async () => {
+    it('rejects claims in invalid UTF-8', async () => {
       const claims = Buffer.from('{"iss":"bobs\xff"}', 'latin1').toString('base64url')
       const text = `${encodedPart(good)}.${claims}.x`
       expect((await send(text)).status).equal(401)

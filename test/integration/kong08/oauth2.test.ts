@@ -115,7 +115,7 @@ describe('oauth2', () => {
     ask(gateway.port, target, { headers: ['Host', 'test', ...headers] })
   const bearer = (token: string) => ['Authorization', `bearer ${token}`]
   const seen = ({ body }: RawResponse) => JSON.parse(body) as Seen
-  /** What the upstream hears of whoever shows the token. */
+  /** Returns the identity that the upstream receives for a request with the token. */
   const heard = async (token: string) => {
     const answered = await fetchWith(bearer(token))
     expect(answered.status, answered.body).equal(200)
@@ -129,21 +129,21 @@ describe('oauth2', () => {
   }
 
   describe('authorize endpoint', () => {
-    it('refuses a missing or wrong provision_key with 400 and no-store [contract 260]', async () => {
+    it('rejects a missing or wrong provision_key with 400 and no-store [contract 260]', async () => {
       const answered = await authorize({})
       expect(told(answered)).deep.equal([400, wrongKey])
       expectUnkept(answered)
       expect(told(await authorize({ ...asking, provision_key: 'wrong' }))).deep.equal([400, wrongKey])
     })
 
-    it('refuses a request without authenticated_userid [contract 261]', async () => {
+    it('rejects a request without authenticated_userid [contract 261]', async () => {
       const { provision_key } = provider
       for (const blank of [{}, { authenticated_userid: ' ' }]) {
         expect(told(await authorize({ provision_key, ...blank }))).deep.equal([400, noUser])
       }
     })
 
-    it('refuses an unknown client without a redirect [contract 262] @slow', async () => {
+    it('rejects an unknown client without a redirect [contract 262] @slow', async () => {
       for (const unknown of [{}, { client_id: 'unknown' }, { client_id: String(application.id) }]) {
         const answered = await authorize({ ...provider, ...unknown })
         expect(told(answered)).deep.equal([400, wrongClient])
@@ -151,7 +151,7 @@ describe('oauth2', () => {
       }
     })
 
-    it('redirects with the error, the last one of several [contract 263, 264, 265, 266] @slow', async () => {
+    it('redirects with the error, and with the last error if there are several [contract 263, 264, 265, 266] @slow', async () => {
       const { client_id } = client
       const noScope = { error: 'invalid_scope', error_description: 'You must specify a scope' }
       const unknown = { error: 'invalid_scope', error_description: '"wot" is an invalid scope' }
@@ -217,7 +217,7 @@ describe('oauth2', () => {
       expect(uri).match(/^http:\/\/other\.com\/\?code=\w{32}&foo=bar$/)
     })
 
-    it('refuses plain HTTP, unless a trusted X-Forwarded-Proto says HTTPS [contract 269, 270, 271]', async () => {
+    it('rejects plain HTTP, unless a trusted X-Forwarded-Proto says HTTPS [contract 269, 270, 271]', async () => {
       const path = '/oauth2/authorize'
       const proto = ['X-Forwarded-Proto', 'https']
       expect(told(await postPlainly(path, asking))).deep.equal([400, noHttps])
@@ -268,7 +268,7 @@ describe('oauth2', () => {
       })
     })
 
-    it('takes parameters from query string and body, prefers the body, and refuses repeated ones @slow', async () => {
+    it('takes parameters from query string and body, prefers the body, and rejects repeated ones @slow', async () => {
       const { provision_key, ...rest } = asking
       const headers = ['Host', 'test']
       const target = `/oauth2/authorize?${formOf(asking)}`
@@ -320,7 +320,7 @@ describe('oauth2', () => {
   })
 
   describe('client credentials grant', () => {
-    it('refuses client credentials without secret, grant type or HTTPS [contract 284, 285, 286]', async () => {
+    it('rejects client credentials without secret, grant type or HTTPS [contract 284, 285, 286]', async () => {
       const { client_secret: _, ...without } = byClient
       expect(told(await askToken(without))).deep.equal([400, wrongClient])
       const { grant_type: __, ...unknown } = byClient
@@ -425,7 +425,7 @@ describe('oauth2', () => {
   })
 
   describe('password grant', () => {
-    it('refuses a request to the API without a token [contract 295]', async () => {
+    it('rejects a request to the API without a token [contract 295]', async () => {
       const answered = await fetchWith([])
       expect(told(answered)).deep.equal([
         401,
@@ -433,7 +433,7 @@ describe('oauth2', () => {
       ])
     })
 
-    it('refuses a password grant without client secret, grant type, provision_key or user [contract 296, 297, 298, 299]', async () => {
+    it('rejects a password grant without client secret, grant type, provision_key or user [contract 296, 297, 298, 299]', async () => {
       const without = async (name: keyof typeof byPassword) => {
         const { [name]: _, ...rest } = byPassword
         return told(await askToken(rest))
@@ -470,7 +470,7 @@ describe('oauth2', () => {
   describe('authorization code grant', () => {
     const exchange = (code: string) => ({ ...client, code, grant_type: 'authorization_code' })
 
-    it('refuses a code grant without client secret, grant type or code [contract 304, 305, 306, 307]', async () => {
+    it('rejects a code grant without client secret, grant type or code [contract 304, 305, 306, 307]', async () => {
       const { client_secret } = client
       const code = await newCode()
       const nothing = await askToken({})
@@ -484,7 +484,7 @@ describe('oauth2', () => {
 
     const wrongCode = [400, { error: 'invalid_request', error_description: 'Invalid code' }]
 
-    it('refuses an unknown code [contract 308]', async () => {
+    it('rejects an unknown code [contract 308]', async () => {
       for (const code of ['wrong', '']) expect(told(await askToken(exchange(code)))).deep.equal(wrongCode)
       expect(told(await askToken({ ...exchange('x'), state: 's' }))).deep.equal([
         400,
@@ -525,7 +525,7 @@ describe('oauth2', () => {
       expect(told(await askToken(exchange(code)))).deep.equal(wrongCode)
     })
 
-    it('refuses a code with another redirect_uri than its own, and accepts it without one', async () => {
+    it('rejects a code with another redirect_uri than its own, and accepts it without one', async () => {
       const wrong = [
         400,
         {
@@ -589,7 +589,7 @@ describe('oauth2', () => {
       }
     })
 
-    it('refuses an unknown access token, wherever it is sent [contract 317, 318]', async () => {
+    it('rejects an unknown access token, wherever it is sent [contract 317, 318]', async () => {
       refusedAs(await fetchWith([], '/?access_token=wrong'))
       refusedAs(await fetchWith(bearer('wrong')))
       refusedAs(await postForm({ access_token: 'wrong' }))
@@ -599,7 +599,7 @@ describe('oauth2', () => {
       expect(upstream.requests).equal(0)
     })
 
-    it('refuses an expired access token, and accepts one without expiry [contract 319]', async () => {
+    it('rejects an expired access token, and accepts one without expiry [contract 319]', async () => {
       const token = gateway.addCredential('oauth2_tokens', bob, {
         credential_id: application.id as string,
         access_token: 'old',
@@ -616,7 +616,7 @@ describe('oauth2', () => {
       expect((await fetchWith(bearer('old'))).status).equal(200)
     })
 
-    it('refuses an access token of another API, unless global_credentials is set', async () => {
+    it('rejects an access token of another API, unless global_credentials is set', async () => {
       const token = await newToken()
       const other = gateway.addApi({ request_host: 'other', upstream_url: upstream.url })
       gateway.addPlugin(other, 'oauth2', plugin.config as JsonObject)
@@ -652,7 +652,7 @@ describe('oauth2', () => {
       expect(await heard(token)).not.have.property('authorization')
     })
 
-    it('ignores an access token in a body that is no plain form, and in a form if the header has one', async () => {
+    it('ignores an access token in a body that is not a plain form, and in a form if the header has one', async () => {
       const token = await newToken()
       const send = (type: string, headers: readonly string[]) =>
         ask(gateway.port, '/', {
@@ -686,7 +686,7 @@ describe('oauth2', () => {
       expect(await status('another')).equal(401)
     })
 
-    it('responds with 503 while token or client are unknown', async () => {
+    it('responds with 503 while the token or the client cannot be looked up', async () => {
       const token = await newToken()
       const back = gateway.catalog.onLookup
       gateway.catalog.onLookup = (key) => {
@@ -705,12 +705,12 @@ describe('oauth2', () => {
     const renew = (refresh_token: string, parameters: Parameters = client) =>
       askToken({ ...parameters, refresh_token, grant_type: 'refresh_token' })
 
-    it('refuses an unknown refresh token [contract 320]', async () => {
+    it('rejects an unknown refresh token [contract 320]', async () => {
       expect(told(await renew('wrong'))).deep.equal(wrong)
       expect(told(await askToken({ ...client, grant_type: 'refresh_token' }))).deep.equal(wrong)
     })
 
-    it('exchanges a refresh token once for new tokens with the same rights, which replace the old ones [contract 321, 322]', async () => {
+    it('exchanges a refresh token once for new tokens with the same permissions, which replace the old ones [contract 321, 322]', async () => {
       const first = json(await askToken(byPassword))
       const row = writer.rows(oauth2Token)[0] as Row
       gateway.catalog.put('oauth2_tokens', { ...row, created_at: Date.now() - 6000 })
@@ -766,7 +766,7 @@ describe('oauth2', () => {
     expect(await days()).equal(30)
   })
 
-  it('keeps an expired token only for its refresh token', async () => {
+  it('keeps an expired token only as long as its refresh token is needed', async () => {
     configure({ token_expiration: 7200 })
     const keptHours = () =>
       Math.round((Number(writer.rows(oauth2Token).at(-1)?.expires_at) - Date.now()) / 3_600_000)
@@ -819,7 +819,7 @@ describe('oauth2', () => {
     const answered = await askToken({ ...client, code, grant_type: 'authorization_code' })
     expect(answered.status, answered.body).equal(200)
     expect([writer.rows(oauth2Token).length, json(answered).expires_in]).deep.equal([1, 5])
-    // The exchange, and within it the insert.
+    // One write is the exchange, and the other is the insert within it.
     expect(writes).equal(2)
   })
 

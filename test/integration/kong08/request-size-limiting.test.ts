@@ -1,5 +1,5 @@
-// request-size-limiting on real sockets: what the client sees, and what the upstream must never take for
-// complete.
+// request-size-limiting on real sockets: what the client sees, and what the upstream must never mistake for a
+// complete body.
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
@@ -46,7 +46,10 @@ describe('request-size-limiting', () => {
   }
   const told = ({ status, body }: RawResponse) => [status, JSON.parse(body)]
 
-  /** A request in chunks, on a connection of its own. `reply` is all that comes back before it is closed. */
+  /**
+   * Sends a chunked request on its own connection. `reply` is everything that is received before the
+   * connection closes.
+   */
   async function upload(...headers: string[]) {
     const socket = await connect(gateway.port)
     socket.on('error', () => {})
@@ -60,7 +63,10 @@ describe('request-size-limiting', () => {
     }
   }
 
-  /** What an upstream that answers by `answer` gets of a request: its bytes, and how it ended. */
+  /**
+   * Returns the bytes that the upstream receives of a request, and how the request ended. The upstream
+   * responds with `answer`.
+   */
   function watchUpstream(answer: (request: IncomingMessage, response: ServerResponse) => void = () => {}) {
     const watched = { bytes: 0, ended: false, broken: Promise.withResolvers<void>() }
     upstream.answer = (request, response) => {
@@ -77,7 +83,7 @@ describe('request-size-limiting', () => {
   }
 
   describe('request-size-limiting within the limit', () => {
-    it('accepts a small body, with and without Expect and Content-Length, and none [contract 378]', async () => {
+    it('accepts a small body, with and without Expect and Content-Length, and a request without a body [contract 378]', async () => {
       expect(seen(await post('foo=test')).body).equal('foo=test')
       const expecting = await exchange(
         gateway.port,
@@ -95,7 +101,7 @@ describe('request-size-limiting', () => {
       expect((await ask(gateway.port, '/')).status).equal(200)
     })
 
-    it('accepts a body of exactly the limit in MiB, also of a fraction', async () => {
+    it('accepts a body of exactly the limit in MiB, also for a fractional limit', async () => {
       expect((await post(Buffer.alloc(mebibyte, 'x'))).status).equal(200)
       expect((await post(Buffer.alloc(mebibyte + 1))).status).equal(413)
       configure({ allowed_payload_size: 0.5 })
@@ -155,7 +161,7 @@ describe('request-size-limiting', () => {
       const socket = await connect(gateway.port)
       const failed = Promise.withResolvers<never>()
       socket.on('error', failed.reject)
-      // Bytes that nobody reads fill what the system keeps for a connection, several times over.
+      // The unread bytes are several times the size of the socket buffers.
       const body = Buffer.alloc(12_000_000)
       socket.pause()
       socket.write(`${big}\r\n`)
@@ -191,7 +197,7 @@ describe('request-size-limiting', () => {
     // An upstream that is known to read chunks gets them as they come.
     beforeEach(() => post(''))
 
-    it('responds with 413, and aborts the upstream request within the limit', async () => {
+    it('responds with 413, and aborts the upstream request before it exceeds the limit', async () => {
       const watched = watchUpstream()
       const { chunk, end, reply } = await upload()
       for (let i = 0; i < 40; i++) chunk(64 * 1024)
@@ -206,7 +212,7 @@ describe('request-size-limiting', () => {
       expect((await gateway.record(2)).response).include({ status: 413 })
     })
 
-    it('refuses the first byte above the limit, however the body is divided', async () => {
+    it('rejects the first byte above the limit, however the body is divided', async () => {
       for (const pieces of [[mebibyte, 1], [1, mebibyte], [mebibyte + 1], [mebibyte - 1, 1, 1]]) {
         const watched = watchUpstream()
         const { chunk, end, reply } = await upload()
@@ -298,7 +304,7 @@ describe('request-size-limiting', () => {
     expect(await reply).match(/^HTTP\/1\.1 400 .*ten at most/s)
   })
 
-  it('responds to pipelined requests before the refused one first', async () => {
+  it('responds to pipelined requests before the rejected one first', async () => {
     const first = 'GET /first HTTP/1.1\r\nHost: test\r\n\r\n'
     const reply = await exchange(
       gateway.port,
@@ -307,9 +313,9 @@ describe('request-size-limiting', () => {
     expect(reply).match(/^HTTP\/1\.1 200 .*"url":"\/first".*HTTP\/1\.1 413 .*\}\n$/s)
   })
 
-  it('takes nothing behind the refused request for another one', async () => {
+  it('does not parse the bytes after a rejected request as another request', async () => {
     configure({ allowed_payload_size: 0 })
-    // Leaves a connection to the upstream, so that the next request could go there at once.
+    // Leaves an idle connection to the upstream, so that the next request could go there at once.
     await ask(gateway.port, '/')
     const { requests } = counts()
     const next = 'GET /next HTTP/1.1\r\nHost: test\r\n\r\n'
@@ -332,7 +338,7 @@ describe('request-size-limiting', () => {
   })
 })
 
-/** All that comes before the other side closes. */
+/** Returns everything that arrives before the peer closes the connection. */
 async function allOf(socket: Socket): Promise<string> {
   const chunks: Buffer[] = []
   socket.on('data', (chunk) => chunks.push(chunk))

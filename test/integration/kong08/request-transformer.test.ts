@@ -46,7 +46,7 @@ describe('request-transformer', () => {
   }
   const headersOf = async (...headers: string[]) => (await send('/', headers)).headers
   const queryOf = async (query: string) => (await send(`/get?${query}`)).url
-  /** What becomes of a body, with its length held against what is said of it. */
+  /** Returns the transformed body, after checking its length against Content-Length. */
   const bodyOf = async (type: string, body: string) => {
     const seen = await send('/', ['Content-Type', type], body)
     expect(seen.headers['content-length']).equal(String(Buffer.byteLength(seen.body)))
@@ -96,7 +96,7 @@ describe('request-transformer', () => {
 
     it('removes a part of a multipart body, and keeps the others [contract 398]', async () => {
       configure({ remove: { body: ['toremove'] } })
-      // Within it, a line that only begins like a boundary.
+      // The part contains a line that only begins like a boundary.
       const kept = 'no\r\n--xyzzy\r\nContent-Disposition: form-data; name="toremove"\r\n\r\nx'
       const body = partsOf({ toremove: 'yes', kept })
       expect(await bodyOf(multipart, body)).equal(partsOf({ kept }))
@@ -253,7 +253,7 @@ describe('request-transformer', () => {
       expect(await bodyOf(form, 'p1=v0')).equal('p1=v0&p1=v1&p1=v2')
     })
 
-    it('turns any JSON member into a list [contract 426]', async () => {
+    it('turns a JSON member of any type into a list [contract 426]', async () => {
       configure({ append: { body: ['p1:v1', 'p1:v2'] } })
       expect(await bodyOf(json, '{}')).equal('{"p1":["v1","v2"]}')
       expect(await bodyOf(json, '{"p1":1.50}')).equal('{"p1":[1.50,"v1","v2"]}')
@@ -262,7 +262,7 @@ describe('request-transformer', () => {
       expect(await bodyOf(json, 'malformed json body')).equal('malformed json body')
     })
 
-    it('keeps a multipart body [contract 427]', async () => {
+    it('leaves a multipart body unchanged [contract 427]', async () => {
       configure({ append: { body: ['p1:v1'] } })
       expect(await bodyOf(multipart, partsOf({ p1: 'a' }))).equal(partsOf({ p1: 'a' }))
     })
@@ -337,7 +337,7 @@ describe('request-transformer', () => {
     expect((await send('/', ['Content-Type', form, 'Content-Encoding', 'gzip'], 'p1=1')).body).equal('p1=1')
   })
 
-  it('refuses a body that is too large to buffer', async () => {
+  it('rejects a body that is too large to buffer', async () => {
     configure({ remove: { body: ['p1'] } })
     const headers = ['Host', 'test', 'Content-Type', form]
     const { status } = await ask(gateway.port, '/', { method: 'POST', headers, body: 'p1=1&'.repeat(30_000) })
@@ -352,7 +352,7 @@ describe('request-transformer', () => {
     expect(await bodyOf(multipart, '')).equal(partsOf({ ü: 'ü' }))
   })
 
-  it('refuses malformed pairs, header names and framing headers in its configuration', () => {
+  it('rejects malformed pairs, header names and framing headers in its configuration', () => {
     const check = (config: JsonObject) =>
       validate({ fields: requestTransformer.config }, config, { mode: 'create' }, systemRandom)
     const none = { headers: [], querystring: [], body: [] }

@@ -11,7 +11,7 @@ describe('response-transformer', () => {
   let upstream: Upstream
   let gateway: TestGateway
   let row: Row
-  /** What the upstream was asked with. */
+  /** The headers that the upstream received. */
   let asked: Record<string, string | string[] | undefined>
 
   before(async () => {
@@ -33,7 +33,7 @@ describe('response-transformer', () => {
     }
   }
   const get = (...headers: string[]) => ask(gateway.port, '/', { headers: ['Host', 'test', ...headers] })
-  /** What becomes of a JSON body, with its length held against what is said of it. */
+  /** Returns the transformed JSON body, after checking its length against Content-Length. */
   const bodyOf = async (body: string, type = 'application/json') => {
     answers({ 'Content-Type': type }, body)
     const answered = await get()
@@ -53,7 +53,7 @@ describe('response-transformer', () => {
     expect(answered.headers).include({ 'x-kept': '1' }).not.have.property('x-powered-by')
   })
 
-  it('takes everything behind the first colon as text, also slashes and quotes [contract 437]', async () => {
+  it('treats everything after the first colon as the value, also slashes and quotes [contract 437]', async () => {
     configure({ replace: { json: ['a:/hello/world', 'b:this is a / test', 'c:"quoted": yes'] } })
     expect(await bodyOf('{"a":1,"b":"x","c":null}')).equal(
       '{"a":"/hello/world","b":"this is a / test","c":"\\"quoted\\": yes"}',
@@ -177,7 +177,7 @@ describe('response-transformer', () => {
     expect(asked).include({ 'accept-encoding': '*', range: 'bytes=0-3' })
   })
 
-  it("gives a changed body a tag that is the service's in If-Match, and in no other condition", async () => {
+  it("gives a changed body an ETag that maps to the service's ETag in If-Match, but in no other conditional header", async () => {
     for (const ETag of ['"v1"', 'W/"v1"']) {
       configure({ remove: { json: ['secret'] } })
       answers({ ...json, ETag }, '{"a":1,"secret":2}')
@@ -213,7 +213,7 @@ describe('response-transformer', () => {
     expect((await get()).headers)
       .include({ etag: original.ETag })
       .include.all.keys(names)
-    // A condition of a write protects what is there.
+    // A condition on a write protects the stored resource.
     await ask(gateway.port, '/', {
       method: 'PUT',
       headers: ['Host', 'test', 'If-None-Match', '*'],

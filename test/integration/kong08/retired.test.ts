@@ -1,4 +1,4 @@
-// Plugins whose services are gone: taken as in 0.8, and harmless.
+// Plugins for discontinued services are accepted as in Kong 0.8, and have no effect.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'

@@ -1,4 +1,4 @@
-// The plugin ssl: real handshakes with a gateway, and what its configuration may be.
+// The plugin ssl: real handshakes with a gateway, and the validation of its configuration.
 import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { expect } from 'chai'
 import { Redaction } from '../../../src/admin/server/redaction.ts'
@@ -43,7 +43,7 @@ describe('ssl', () => {
       ...config,
     })
 
-  /** Whose certificate a client gets that names `servername`. */
+  /** Returns the subject of the certificate that a client gets for `servername`. */
   async function shownTo(servername: string): Promise<string | undefined> {
     const socket = await connectTls(gateway.tlsPort, { servername, rejectUnauthorized: false })
     const { raw } = socket.getPeerCertificate()
@@ -62,7 +62,7 @@ describe('ssl', () => {
       expect(await shownTo('unknown.test')).equal('own')
     })
 
-    it('presents the certificate of the API with the server name, else that of the listener [contract 449]', async () => {
+    it("presents the certificate of the API that matches the server name, or else the listener's certificate [contract 449]", async () => {
       add(addApi('one.test'), one)
       addApi('without.test')
       expect(await shownTo('one.test')).equal('one')
@@ -131,7 +131,7 @@ describe('ssl', () => {
     const plain = (...headers: string[]) =>
       ask(gateway.port, '/', { headers: ['Host', 'one.test', ...headers] })
 
-    it('refuses plain HTTP and accepts HTTPS [contract 450]', async () => {
+    it('rejects plain HTTP and accepts HTTPS [contract 450]', async () => {
       add(addApi('one.test'), one, { only_https: true })
       const reply = await plain()
       expect(reply.status).equal(426)
@@ -143,7 +143,7 @@ describe('ssl', () => {
       expect((await ask(gateway.tlsPort, '/', { tls, headers: ['Host', 'one.test'] })).status).equal(200)
     })
 
-    it('closes the connection of a refused request, also of a WebSocket handshake', async () => {
+    it('closes the connection of a rejected request, also of a WebSocket handshake', async () => {
       add(addApi('one.test'), one, { only_https: true })
       for (const more of ['', 'Connection: Upgrade\r\nUpgrade: websocket\r\n']) {
         const socket = await connect(gateway.port)
@@ -155,7 +155,7 @@ describe('ssl', () => {
       }
     })
 
-    it('reads the body of a refused request, so that the client can read the response', async () => {
+    it('reads the body of a rejected request, so that the client can read the response', async () => {
       add(addApi('one.test'), one, { only_https: true })
       const socket = await connect(gateway.port)
       socket.allowHalfOpen = true
@@ -225,7 +225,7 @@ describe('configuration of ssl', () => {
     expect([again.status, again.body]).deep.equal([200, reply.body])
   })
 
-  it('refuses a malformed certificate or key [contract 448]', async () => {
+  it('rejects a malformed certificate or key [contract 448]', async () => {
     const mismatch =
       'key does not match the first certificate in cert: put the matching certificate first, and set both fields together'
     const refused: [JsonObject, JsonObject][] = [

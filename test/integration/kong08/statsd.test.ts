@@ -53,7 +53,7 @@ for (const plugin of [statsd, datadog]) {
     }
     const call = (...headers: string[]) => ask(gateway.port, '/', { headers: ['Host', 'test', ...headers] })
     const lines = () => receiver.all.flatMap((datagram) => datagram.split('\n'))
-    /** All that is sent for one request when only `metric` is asked for. */
+    /** Returns everything that is sent for one request if only `metric` is configured. */
     const sentFor = async (metric: string) => {
       add({ metrics: [metric] })
       await call()
@@ -115,14 +115,14 @@ for (const plugin of [statsd, datadog]) {
       ])
     })
 
-    it('counts refused requests, too', async () => {
+    it('counts rejected requests, too', async () => {
       gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
       add({ metrics: ['status_count'] })
       await call()
       expect(await receiver.first(1)).deep.equal(['kong.stats_d-1.request.status.401:1|c'])
     })
 
-    it('fills packets up to the size of a frame, without losing metrics', async () => {
+    it('fills packets up to the size of a network frame, without losing metrics', async () => {
       const surroundings = { clock: systemClock, random: systemRandom, counters: testCounters() }
       const phases = plugin.open({ ...surroundings, writer: noWriter, logger: silentLogger })
       const set = config({ host: '127.0.0.1', port: receiver.port, metrics: ['request_count', 'latency'] })
@@ -141,7 +141,7 @@ for (const plugin of [statsd, datadog]) {
       expect(await sentFor('request_count')).equal('kong.a_1_c_b.request.count:1|c')
     })
 
-    it('sends all metrics by default, and refuses unknown ones in its configuration', () => {
+    it('sends all metrics by default, and rejects unknown ones in its configuration', () => {
       expect(config({})).include({ host: 'localhost', port: 8125, timeout: 10_000 })
       expect(config({}).metrics).deep.equal(all)
       const wrong = () => config({ metrics: ['request_count', 'nonsense'] })

@@ -93,7 +93,7 @@ describe('syslog', () => {
     expect((await ask(gateway.port, '/')).status).equal(200)
   })
 
-  it('refuses unknown severities', () => {
+  it('rejects unknown severities', () => {
     const wrong = () => config({ log_level: 'error' })
     expect(wrong)
       .throw()

@@ -1,4 +1,4 @@
-// tcp-log against receivers that are good, slow, away, hanging and rude, on real sockets.
+// tcp-log against receivers that are healthy, slow, unreachable, hanging or misbehaving, on real sockets.
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { isObject, type JsonObject, type Row } from '../../../src/base/json.ts'
@@ -13,12 +13,12 @@ import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 const times = { timeout: 10_000, keepalive: 60_000 }
 
-/** Keeps what it is sent, by connection. */
+/** Records the received data, by connection. */
 class Receiver {
   readonly sockets: Socket[] = []
   readonly texts: string[] = []
   ended = 0
-  /** Told each connection first. */
+  /** Called first for each new connection. */
   onConnection: (socket: Socket) => void = () => {}
   #server: Server | undefined
 
@@ -33,7 +33,7 @@ class Receiver {
     return (server.address() as AddressInfo).port
   }
 
-  /** All lines that are whole. */
+  /** All complete lines. */
   get records(): JsonObject[] {
     return this.texts.flatMap((text) => text.split('\r\n').slice(0, -1)).map((line) => JSON.parse(line))
   }
@@ -86,7 +86,7 @@ describe('tcp-log', () => {
   const paths = () => receiver.records.map(({ request }) => (isObject(request) ? request.uri : undefined))
   const dropped = () => gateway.lines.flatMap(({ fields }) => (fields.dropped as number | undefined) ?? [])
 
-  it('sends each record as a line of JSON, also of refused requests [contract 455]', async () => {
+  it('sends each record as a line of JSON, also of rejected requests [contract 455]', async () => {
     add()
     await call('/get?x=1')
     gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
@@ -163,7 +163,7 @@ describe('tcp-log', () => {
   it('delays no request for a receiver that does not read, and drops its records @slow', async () => {
     add({ timeout: 100 })
     receiver.onConnection = (socket) => socket.pause()
-    // More than the system keeps for a connection: some of it has to wait here.
+    // More than the socket buffers hold, so some records have to wait in the gateway.
     const padding = ['X-Padding', 'x'.repeat(10_000)]
     for (let i = 0; dropped().length === 0; i++) expect((await call(`/${i}`, ...padding)).status).equal(200)
     expect(gateway.lines[0]?.sentence).equal('log records dropped: receiver does not accept them')
@@ -172,7 +172,7 @@ describe('tcp-log', () => {
     for (const socket of receiver.sockets) socket.resume()
     await call('/well')
     await until(() => paths().includes('/well'))
-    // Whatever was cut, no line begins in the middle of another.
+    // Whatever was dropped, no line begins in the middle of another.
     for (const record of receiver.records) expect(record).include.keys('request', 'client_ip')
   })
 
@@ -209,7 +209,7 @@ describe('tcp-log', () => {
       expect(faults({})).deep.equal({ host: 'host is required', port: 'port is required' })
     })
 
-    it('refuses port numbers out of range', () => {
+    it('rejects port numbers out of range', () => {
       for (const port of [0, -1, 65_536, 1.5])
         expect(faults({ host: 'a', port })).deep.equal({
           port: `port must be a whole number from 1 to 65535, got ${port}`,

@@ -1,4 +1,4 @@
-// udp-log against receivers that are there, away and too small, on real sockets.
+// udp-log against receivers that are reachable, unreachable or too small, on real sockets.
 import { expect } from 'chai'
 import { isObject, type JsonObject, type Row } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
@@ -36,7 +36,7 @@ describe('udp-log', () => {
     texts.map((text) => JSON.parse(text).request).map((of) => (isObject(of) ? of.uri : undefined))
   const dropped = () => gateway.lines.flatMap(({ fields }) => (fields.dropped as number | undefined) ?? [])
 
-  it('sends each record as a datagram of JSON, also of refused requests [contract 455]', async () => {
+  it('sends each record as a datagram of JSON, also of rejected requests [contract 455]', async () => {
     add()
     await call('/get?x=1')
     gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
@@ -58,7 +58,7 @@ describe('udp-log', () => {
     const { port } = receiver
     add()
     await receiver.stop()
-    // The first is lost: only its way back tells that nobody listens.
+    // The first record is lost, since only the error that it triggers reveals that nobody listens.
     await call('/lost')
     for (let i = 0; !gateway.lines.some(({ sentence }) => /records queued/.test(sentence)); i++)
       await call(`/${i}`)
@@ -74,7 +74,7 @@ describe('udp-log', () => {
     expect(dropped()).deep.equal([])
   })
 
-  it('delays no request for an unknown name, and logs that', async () => {
+  it('delays no request for an unresolvable host name, and logs that', async () => {
     add({ host: 'no-such-host.invalid' })
     expect((await call()).status).equal(200)
     await until(() => gateway.lines.length > 0)

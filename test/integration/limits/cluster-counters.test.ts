@@ -1,4 +1,4 @@
-// Counting for all nodes in a real datastore.
+// Tests the counters that all nodes share, in a real datastore.
 import { MessageChannel } from 'node:worker_threads'
 import { expect } from 'chai'
 import { sql } from 'kysely'
@@ -37,7 +37,7 @@ import { nextEvent, until } from '../../support/wait.ts'
 describe('cluster counters on Postgres', () => {
   let test: TestDatabase
   let database: Database
-  /** Stands unless a test moves it: nothing is too late, and nothing that was said is forgotten. */
+  /** The clock is frozen unless a test advances it, so nothing times out and nothing expires. */
   let clock: ManualClock
   let away: boolean
 
@@ -61,7 +61,7 @@ describe('cluster counters on Postgres', () => {
   const workerOf = (agent: CounterQueue) =>
     new ClusterCounters({ count: batchesOf(agent, clock), clock, logger: silentLogger })
 
-  /** What is counted becomes that of the window before. */
+  /** Moves the current counts into the previous window. */
   async function pass(period: Period): Promise<void> {
     for (const [i, shorter] of periods.slice(0, periods.indexOf(period) + 1).entries()) {
       await test.query(
@@ -97,7 +97,7 @@ describe('cluster counters on Postgres', () => {
     await Promise.all(others.map((one) => one.stop()))
   })
 
-  it('counts a batch with several tables wholly or not at all', async () => {
+  it('counts a batch with several tables atomically', async () => {
     const common = { api: anApi, identifier: 'both', forced: 0 }
     const periodic = {
       ...common,
@@ -114,12 +114,12 @@ describe('cluster counters on Postgres', () => {
   })
 
   for (const shape of ['periods', 'sizes'] as const)
-    it(`restores the counts of ${shape} from a floor, and counts each serial once`, () => {
+    it(`restores the counts of ${shape} from a known lower bound, and counts each serial number once`, () => {
       const count = postgresCounters(database)
       return expectLowerBoundsApplied(async (request) => (await count([request]))[0] as CountResult, shape)
     })
 
-  it('counts a request once if its repetition joins the same statement', async () => {
+  it('counts a request once if its retry is batched into the same statement', async () => {
     const counter = { ...countRequestFor({}), limits: [null, null, null, null, null, 9] }
     const serial = { sender: 'data plane', number: 1 }
     const results = await postgresCounters(database)([
@@ -129,18 +129,18 @@ describe('cluster counters on Postgres', () => {
     expect(results.map(({ used }) => used[5])).deep.equal([2, 2])
   })
 
-  describe('the epoch', () => {
+  describe('the epoch, which changes when counts are lost', () => {
     const read = { ...countRequestFor({}), limits: [null, null, null, null, null, 9], wanted: 0, forced: 0 }
     const epochOf = async (count: CountAll) => (await count([read]))[0]?.epoch
 
-    it('stays for a new node, and after the counters were deleted', async () => {
+    it('stays the same for a new node, and after the counters were deleted', async () => {
       const count = postgresCounters(database)
       const first = await epochOf(count)
       await test.query('truncate ratelimiting_metrics')
       expect([await epochOf(count), await epochOf(postgresCounters(database))]).deep.equal([first, first])
     })
 
-    it('stays after an abandoned statement has arrived late', async () => {
+    it('stays the same after an abandoned statement has arrived late', async () => {
       const marker = new PostgresMarker()
       const first = await marker.readEpoch(database.primary)
       const statement = () => sql`select ${marker.advance([])}`
@@ -186,7 +186,7 @@ describe('cluster counters on Postgres', () => {
     expect(await test.query("select from counter_markers where name = 'sender old'")).length(0)
   })
 
-  it('gives simultaneous, equal corrections the effect of one', async () => {
+  it('applies simultaneous, identical corrections only once', async () => {
     const ask = countRequestFor({ month: 9000, year: 9000 })
     const workers = [workerOf(agentOf()), workerOf(agentOf()), workerOf(agentOf())]
     await workers[0]?.take({ ...ask, cost: 5000 })
@@ -196,7 +196,7 @@ describe('cluster counters on Postgres', () => {
     expect(await workers[1]?.read(ask)).include({ year: 3000 })
   })
 
-  /** Counts by a copy of a function whose clock stands at the `now` of the first ask. */
+  /** Counts with a copy of an SQL function whose clock is fixed at the `now` of the first request. */
   async function countingAt(name: string, ...before: string[]) {
     await test.query(`do $$ begin execute replace(
       replace(pg_get_functiondef('${name}'::regproc), '${name}', '${name}_at'),
@@ -211,15 +211,15 @@ describe('cluster counters on Postgres', () => {
     }
   }
 
-  it('counts early and late calls in sliding windows as the model does @slow', async () => {
+  it('counts early and late calls in sliding windows as the reference model does @slow', async () => {
     await expectWindowAgreement(await countingAt('tally_windows'))
   })
 
-  it('counts early and late calls in periods as the model does @slow', async () => {
+  it('counts early and late calls in periods as the reference model does @slow', async () => {
     await expectPeriodAgreement(await countingAt('tally_periods', 'ratelimiting_metrics'))
   })
 
-  it('counts in the table of a custom plugin as the model does @slow', async () => {
+  it('counts in the table of a custom plugin as the reference model does @slow', async () => {
     await test.query('create table "order" (like ratelimiting_metrics including all)')
     await expectPeriodAgreement(await countingAt('tally_periods', 'order'))
   })
@@ -291,7 +291,7 @@ describe('cluster counters on Postgres', () => {
     }
   })
 
-  it('counts requests granted elsewhere beyond the limits, and before new ones', async () => {
+  it('counts requests that were granted elsewhere even beyond the limits, and before new requests', async () => {
     const limits = [null, null, null, null, null, 5]
     const [answer] = await agentOf().count([askOf({ limits, forced: 7, wanted: 1 })])
     expect(answer).deep.include({ granted: 0, used: [7, 7, 7, 7, 7, 7] })
@@ -341,7 +341,7 @@ describe('cluster counters on Postgres', () => {
   const outcomeOf = async (agent: CounterQueue, request = askOf({})) =>
     (await batchesOf(agent, clock)([request], () => {}))[0]
 
-  it('refuses the batches behind a slow statement, and new ones until it has ended', async () => {
+  it('rejects the batches queued behind a slow statement, and new ones until it has ended', async () => {
     const agent = agentOf()
     await agent.count([askOf({})])
     const release = await lockTable()
@@ -356,7 +356,7 @@ describe('cluster counters on Postgres', () => {
   })
 
   for (const [end, isRepeatable] of Object.entries({ pg_cancel_backend: true, pg_terminate_backend: false }))
-    it(`${isRepeatable ? 'may' : 'must not'} repeat a batch after ${end}`, async () => {
+    it(`${isRepeatable ? 'may' : 'must not'} retry a batch after ${end}`, async () => {
       const release = await lockTable()
       const outcome = outcomeOf(agentOf())
       await until(async () => (await blockedStatements()).length > 0)
@@ -365,7 +365,7 @@ describe('cluster counters on Postgres', () => {
       await release()
     })
 
-  it('must not repeat a batch that would fail again', async () => {
+  it('must not retry a batch that would fail again', async () => {
     for (const ask of [{ table: 'absent' }, { api: 'no id' }])
       expect(await outcomeOf(agentOf(), askOf(ask))).include({ isRepeatable: false })
   })
@@ -439,7 +439,7 @@ describe('cluster counters on Postgres', () => {
       const year = [null, null, null, null, null, 9]
       const [short, long] = [await lifetime(day), await lifetime(year)]
       expect(short).within(0, 86_400)
-      // On the last day of the year both end at once.
+      // On the last day of the year both windows end at once.
       expect(long).least(short - 1)
       expect(await lifetime([9, null, null, null, null, null])).most(1)
       await test.query('delete from ratelimiting_metrics')

@@ -33,7 +33,7 @@ describe('local counters on several threads', () => {
     return thread
   }
 
-  /** All that `count` threads were told, once each has asked `times` times, all at the same time. */
+  /** Returns all results of `count` threads, which concurrently count `times` requests each. */
   async function race(count: number, ask: Ask, times: number): Promise<Tally[]> {
     const racing = Array.from({ length: count }, () => spawn(ask, times))
     await Promise.all(racing.map((thread) => nextEvent(thread, 'message')))

@@ -11,19 +11,19 @@ export interface CountingTask {
   readonly owner: number
   readonly ask: Ask
   readonly times: number
-  /** At 0, whether to begin; at 1, how often a thread has read the time. */
+  /** Index 0 holds the start signal. Index 1 holds how often the threads have read the time. */
   readonly shared: SharedArrayBuffer
-  /** Never let go of the lock. */
+  /** True if the thread never releases the lock. */
   readonly hangs: boolean
 }
 
 const { buffer, owner, ask, times, shared, hangs } = workerData as CountingTask
 const signals = new Int32Array(shared)
-/** A second passes with so many readings of all threads. */
+/** The number of clock readings, by all threads together, that make one second. */
 const readingsPerSecond = 4000
 const clock: Clock = {
   ...systemClock,
-  // Asked for while the lock is held.
+  // The clock is read while the lock is held.
   now() {
     if (hangs) {
       parentPort?.postMessage('holds')

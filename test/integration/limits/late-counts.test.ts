@@ -78,18 +78,18 @@ describe('a request whose count times out in the wait for a connection', () => {
   }
 
   for (const [field, model] of Object.entries({ fault_tolerant: route, continue_on_error: api })) {
-    it(`counts if it passes with ${field}`, async () => {
+    it(`is counted if it is admitted with ${field}`, async () => {
       await limit(model, { [field]: true })
       expect([await timeOut(), await stored()]).deep.equal([200, 1])
     })
 
-    it(`is given back if it fails without ${field}`, async () => {
+    it(`is refunded if it fails without ${field}`, async () => {
       await limit(model, { [field]: false })
       expect([await timeOut(), await stored()]).deep.equal([500, 0])
     })
   }
 
-  it("counts until the node's own count refuses it", async () => {
+  it("is counted until the node's local count rejects it", async () => {
     await limit(route, {})
     isUnreachable = true
     await get()

@@ -4,8 +4,8 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { RoutePlugin } from '../../support/plugins/route-plugin.ts'
 import { inTime, nextEvent } from '../../support/wait.ts'
 
-describe('the timeout of Redis', () => {
-  it('bounds the sum of the waits of a request', async () => {
+describe('the Redis timeout', () => {
+  it('limits the total time that one request waits for Redis', async () => {
     const timeout = 600_000
     const clock = new ManualClock()
     const server = createServer().listen(0, '127.0.0.1')

@@ -6,7 +6,7 @@ import { openHost } from '../../../src/node/steps/host.ts'
 import { NodeLifecycle } from '../../../src/node/steps/node-lifecycle.ts'
 import { loadConfig } from '../../../src/settings/config.ts'
 
-describe('the host of a node', () => {
+describe('the host process of a node', () => {
   let dir: string
   before(async () => {
     dir = await mkdtemp(join(tmpdir(), 'troop-host-'))

@@ -21,7 +21,7 @@ describe('shared proxy port', () => {
 })
 
 describe('unavailable ports', () => {
-  it('reports all unavailable ports at once, with the remedy', async () => {
+  it('reports all unavailable ports at once, with the fix', async () => {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     const { port } = server.address() as AddressInfo

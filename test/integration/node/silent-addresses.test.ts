@@ -1,4 +1,4 @@
-// A name has two addresses. The first accepts connections and never answers, as for a hanging process.
+// A name has two addresses. The first accepts connections and never responds, as for a hanging process.
 import { type AddressInfo, createServer } from 'node:net'
 import { createSecureContext, createServer as createTlsServer } from 'node:tls'
 import { expect } from 'chai'
@@ -42,7 +42,7 @@ describe('connections to a name whose first address hangs', () => {
     return Promise.race([attempt(), twins.hungAgain])
   }
 
-  it('reach the second one for the HTTP calls of plugins, and the first one again later', async () => {
+  it('reach the second address for the HTTP calls of plugins, and the first address again later', async () => {
     const upstream = resources.use('upstream', await new Upstream().start())
     const twins = await twinsOf(Number(new URL(upstream.url).port))
     const client = new HttpClient({ clock, authorities: undefined })
@@ -58,7 +58,7 @@ describe('connections to a name whose first address hangs', () => {
     expect(await Promise.race([call(), twins.hungAgain]).catch(String)).to.include('first address again')
   })
 
-  it('reach the second one for Redis', async () => {
+  it('reach the second address for Redis', async () => {
     const server = createServer((socket) =>
       socket
         .on('error', () => {})
@@ -80,7 +80,7 @@ describe('connections to a name whose first address hangs', () => {
     expect(await Promise.race([run(), twins.hungAgain])).to.deep.equal([7])
   })
 
-  it('reach the second one for ldap-auth', async () => {
+  it('reach the second address for ldap-auth', async () => {
     const bound = Buffer.from('300c02010161070a010004000400', 'hex')
     const server = createServer((socket) =>
       socket.on('error', () => {}).once('data', () => socket.end(bound)),
@@ -102,7 +102,7 @@ describe('connections to a name whose first address hangs', () => {
     expect(await secondTry(twins, () => directory.isRight('cn=ann', 'secret'))).to.equal(true)
   })
 
-  it('reach the second one for tcp-log with TLS', async () => {
+  it('reach the second address for tcp-log with TLS', async () => {
     const { certificate: cert, key } = sharedPair()
     const received = Promise.withResolvers<string>()
     const server = createTlsServer({ cert, key }, (socket) =>
@@ -124,7 +124,7 @@ describe('connections to a name whose first address hangs', () => {
     expect(await received.promise).to.equal('record\n')
   })
 
-  it('reach the second one for Postgres @slow', async () => {
+  it('reach the second address for Postgres @slow', async () => {
     const { user, password, database: name, port, drop } = await testDatabase()
     resources.defer('rows', drop)
     const twins = await twinsOf(port)

@@ -1,4 +1,4 @@
-// The vault `fs` on a real folder, with a clock that the test turns.
+// The vault `fs` on a real folder, with a clock that the test advances.
 
 import { execFileSync } from 'node:child_process'
 import { link, mkdir, mkdtemp, realpath, rename, rm, symlink, writeFile } from 'node:fs/promises'
@@ -26,7 +26,7 @@ import { testKey } from '../../support/node/keyring.ts'
 import { anyVariable } from '../../support/permissive-options.ts'
 import { until } from '../../support/wait.ts'
 
-describe('the vault fs', () => {
+describe('the fs vault', () => {
   const pair = { id: 'c', cert: '{vault://fs/tls.crt}', key: '{vault://fs/tls.key}' }
   const headers = { Authorization: '{vault://fs/log-token}' }
   const httpLog = {
@@ -97,7 +97,7 @@ describe('the vault fs', () => {
       ?.find(row, vaults, [])
       .flatMap((finding) => ('reason' in finding ? finding.reason : []))
 
-  it('gives texts as people save them, and members of JSON', async () => {
+  it('returns the text of files as editors save them, and members of JSON files', async () => {
     await write({
       plain: ' a b ',
       lines: 'a\n\n',
@@ -122,7 +122,7 @@ describe('the vault fs', () => {
     expect(problems()).to.deep.equal([])
   })
 
-  it('refuses paths and prefixes that leave the folder', async () => {
+  it('rejects paths and prefixes that leave the folder', async () => {
     await write({ top: 't', 'db/password': 'p', '../secrets-too/top': 'other' })
     await start()
     const vaultOf = (prefix: string, path: string) => ({
@@ -160,7 +160,7 @@ describe('the vault fs', () => {
     expect(read('fs/path')).to.equal(process.env.PATH)
   })
 
-  it('opens no FIFO and no device, and follows no link that leaves or loops', async () => {
+  it('opens no FIFO and no device, and follows no symbolic link that leaves the folder or loops', async () => {
     await write({ 'inner/file': 'f', [`${'d/'.repeat(8)}last`]: 'l', [`${'d/'.repeat(9)}deep`]: 'd' })
     execFileSync('mkfifo', [join(folder, 'fifo')])
     const links = {
@@ -187,7 +187,7 @@ describe('the vault fs', () => {
     ])
   })
 
-  it('keeps the value of a file that is unusable, and drops that of a deleted one', async () => {
+  it('keeps the previous value of a file that is unusable, and drops that of a deleted one', async () => {
     await write({ 'a.json': '{"a": "first"}' })
     await start()
     for (const [content, reason] of [
@@ -208,7 +208,7 @@ describe('the vault fs', () => {
     expect([read('fs/a.json/a'), problems()]).to.deep.equal([undefined, []])
   })
 
-  it('keeps the value of a file whose new one a plugin refuses', async () => {
+  it('keeps the previous value of a file whose new value a plugin rejects', async () => {
     await write({ 'log-token': 'first\n' })
     await start()
     await write({ 'log-token': 'second\n\n', other: 'new' })
@@ -222,7 +222,7 @@ describe('the vault fs', () => {
     expect([read('fs/log-token'), problems()]).to.deep.equal(['second', []])
   })
 
-  it('names a file that never had a value only with the entities that lack it', async () => {
+  it('reports a file that never had a value only together with the entities that need it', async () => {
     await write({ 'ca.crt': '', 'log-token': '' })
     await start()
     const lack = '{vault://fs/log-token} has no valid value on this node'
@@ -265,7 +265,7 @@ describe('the vault fs', () => {
     })
   }
 
-  it('misses no file while an editor moves it, and lets a restless file hold up no other', async () => {
+  it('misses no file while an editor moves it, and a constantly changing file delays no other file', async () => {
     await write({ a: 'first', restless: 'first' })
     await start()
     await rm(join(folder, 'a'))
@@ -300,7 +300,7 @@ describe('the vault fs', () => {
     expect([fill()[1], problems()]).to.deep.equal([{ secret: 'second' }, []])
   })
 
-  it('keeps a certificate until its key fits, also for a thread that never had it', async () => {
+  it('keeps the previous certificate until the new key matches, also for a thread that never had it', async () => {
     await write({ 'tls.crt': certificate, 'tls.key': certificateKey })
     await start()
     const inUse = () => new Vaults(() => ({ ...anyVariable, files: watcher?.files })).fillCertificate(pair)
@@ -326,7 +326,7 @@ describe('the vault fs', () => {
     expect(inUse().key).to.equal(null)
   })
 
-  it('keeps a certificate while the new chain is cut off', async () => {
+  it('keeps the previous certificate while the new chain is truncated', async () => {
     await write({ 'tls.crt': certificate, 'tls.key': certificateKey })
     await start()
     const first = vaults.fillCertificate(pair)
@@ -342,7 +342,7 @@ describe('the vault fs', () => {
     expect([vaults.fillCertificate(pair).cert, findings('certificates', pair)]).to.deep.equal([chain, []])
   })
 
-  it('withholds a file with a key of the keyring, also a hard link', async () => {
+  it('does not expose a file that contains a keyring key, even through a hard link', async () => {
     await writeFile(join(dir, 'keys'), `# The keys.\n${keyringKey}\n`)
     await link(join(dir, 'keys'), join(folder, 'keys'))
     await start()
@@ -357,7 +357,7 @@ describe('the vault fs', () => {
         ({ faults }) => JSON.stringify(faults),
       )
 
-    it("may not contain the keyring's file, also by a link", async () => {
+    it("may not contain the keyring's file, not even through a link", async () => {
       await write({ 'deep/keys': keyringKey, '../secrets-too/keys': keyringKey })
       await symlink('secrets/deep/keys', join(dir, 'to-keys'))
       await symlink('secrets', join(dir, 'to-folder'))
@@ -372,7 +372,7 @@ describe('the vault fs', () => {
       expect(await outcome('secrets', 'secrets-too/keys')).to.equal('accepted')
     })
 
-    it("comes from Kong's variables, which can refer to its files @slow", async () => {
+    it("can be configured by Kong's variables, which can refer to its files @slow", async () => {
       await write({ 'pg.json': '{"password": "sesame"}' })
       const kong = { TROOP_KONG_ENV: 'true', KONG_PREFIX: join(dir, 'work'), KONG_VAULT_FS_PREFIX: folder }
       const withReference = { ...kong, KONG_PG_HOST: 'db', KONG_PG_PASSWORD: '{vault://fs/pg.json/password}' }

@@ -51,7 +51,7 @@ describe('the access log', () => {
 
   forEachModel((model) => {
     for (const lane of ['fast', 'ordinary'] as const)
-      it(`has the combined format of nginx in the ${lane} lane`, async () => {
+      it(`has the combined format of nginx in the ${lane} parser path`, async () => {
         await start(model, 'combined', { lane })
         expect(await lineOf('/a', 'Referer', 'https://app.test/', 'User-Agent', 'curl/8')).equal(
           '127.0.0.1 - - "GET /a HTTP/1.1" 200 5 "https://app.test/" "curl/8"',
@@ -60,7 +60,7 @@ describe('the access log', () => {
         expect(await next()).equal('127.0.0.1 - - "HEAD / HTTP/1.1" 200 0 "-" "-"')
       })
 
-    it('names the consumer, and masks the parameters of key-auth and jwt', async () => {
+    it('records the consumer, and masks the parameters of key-auth and jwt', async () => {
       const setup = await start(model)
       await setup.add('key-auth', { key_names: ['pass'] })
       setup.addKey(setup.addConsumer('Zoë [x]'), 'sesame')
@@ -71,7 +71,7 @@ describe('the access log', () => {
       expect(await lineOf('/?ticket=abc&pass=wrong')).include('/?ticket=REDACTED&pass=REDACTED HTTP/1.1" 401')
     })
 
-    it('masks a key in a request without a match and in a referer, before any request has met the plugin', async () => {
+    it('masks a key in a request without a match and in a referer, before any request has reached the plugin', async () => {
       const setup = await start(model)
       await setup.add('key-auth', { key_names: ['pass'] })
       await ask(gateway.port, '/?pass=sesame', {
@@ -82,7 +82,7 @@ describe('the access log', () => {
       )
     })
 
-    it('has 499 for a client that goes away', async () => {
+    it('has 499 for a client that disconnects', async () => {
       await start(model)
       const socket = await connect(gateway.port)
       upstream.answer = () => socket.resetAndDestroy()
@@ -91,7 +91,7 @@ describe('the access log', () => {
     })
   })
 
-  it('masks the usual names in any spelling, and keeps other parameters', async () => {
+  it('masks common secret parameter names in any spelling, and keeps other parameters', async () => {
     await start()
     for (const query of [
       'apikey=X&page=2',
@@ -113,7 +113,7 @@ describe('the access log', () => {
     expect(await lineWithoutMatch('/?page=2')).include('/?page=REDACTED ')
   })
 
-  it('has the client behind a trusted proxy, also without a match', async () => {
+  it("has the client's address behind a trusted proxy, also without a match", async () => {
     await start(route, 'combined', { trustedIps: ['127.0.0.1'] })
     for (const host of ['test', 'other']) {
       await ask(gateway.port, '/', { headers: ['Host', host, 'X-Forwarded-For', '192.0.2.7'] })
@@ -130,7 +130,7 @@ describe('the access log', () => {
     expect(await next()).include('"GET /\\x1B[2J\\x00 HTTP/1.1" 400')
   })
 
-  it('has one line for each request that is refused as invalid', async () => {
+  it('has one line for each request that is rejected as invalid', async () => {
     await start()
     for (const [bytes, logged] of [
       ['\x16\x03\x01 sesame\r\n\r\n', '"-" 400'],
@@ -156,7 +156,7 @@ describe('the access log', () => {
     expect(both).have.members(['"GET /good HTTP/1.1" 200', '"-" 400'])
   })
 
-  it('has the requests over HTTP/2, also gRPC calls and refused ones', async () => {
+  it('has the requests over HTTP/2, also gRPC calls and rejected ones', async () => {
     await start()
     const session = await connectHttp2(gateway.tlsPort)
     await requestHttp2(session, { ':path': '/?jwt=abc' })
@@ -225,14 +225,14 @@ describe('the access log', () => {
         .and.not.have.property('outcome')
     })
 
-    it('has the outcome of a response that breaks after its head', async () => {
+    it('has the outcome of a response that is aborted after its headers', async () => {
       await start(route, 'json')
       upstream.answer = (_, response) => response.write('half', () => response.destroy())
       await exchange(gateway.port, 'GET / HTTP/1.1\r\nHost: test\r\n\r\n')
       expect(JSON.parse(await next())).include({ status: 200, outcome: 502, reason: 'broken' })
     })
 
-    it('has the plugin that refused a request, and the id of a request that was never matched', async () => {
+    it('has the plugin that rejected a request, and the id of a request that was never matched', async () => {
       const setup = await start(route, 'json')
       await setup.add('key-auth', {})
       expect(JSON.parse(await lineOf('/'))).include({ status: 401, plugin: 'key-auth' })

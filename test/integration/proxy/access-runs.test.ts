@@ -12,12 +12,12 @@ import { until } from '../../support/wait.ts'
 
 type Act = (tools: AccessTools, request: PluginRequest) => unknown
 
-describe('runs of access', () => {
+describe('repeated runs of the access phase', () => {
   let upstream: Upstream
   let gateway: TestGateway
   let service: Row
   let runs: number
-  /** The phases `access` of two plugins, which both come after key-auth. */
+  /** The `access` phases of two plugins, which both come after key-auth. */
   let first: Act
   let second: Act
 
@@ -59,12 +59,12 @@ describe('runs of access', () => {
     expect([await send(), runs]).to.deep.equal([200, 1])
   })
 
-  it('lets a request pass whose key is revoked after its last lookup, and refuses the next one', async () => {
+  it('lets a request pass whose key is revoked after its last lookup, and rejects the next one', async () => {
     first = revokeKey
     expect([await send(), await send()]).to.deep.equal([200, 401])
   })
 
-  it('refuses a request whose key is revoked before its last lookup', async () => {
+  it('rejects a request whose key is revoked before its last lookup', async () => {
     first = revokeKey
     second = lookUpAnyRow
     expect([await send(), upstream.requests]).to.deep.equal([401, 0])
@@ -76,13 +76,13 @@ describe('runs of access', () => {
     expect([await send(), runs]).to.deep.equal([200, 2])
   })
 
-  it('runs again if a read of the present tables follows the change of the service', async () => {
+  it('runs again if a read of the current tables follows the change of the service', async () => {
     first = () => runs === 1 && tagService()
     second = ({ catalog }) => catalog.noteLookup?.()
     expect([await send(), runs]).to.deep.equal([200, 2])
   })
 
-  it('keeps the results of once for each key, plugin and request', async () => {
+  it('keeps the results of once() for each key, plugin and request', async () => {
     let starts = 0
     const results: number[] = []
     const start = async () => ++starts

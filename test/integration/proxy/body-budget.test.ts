@@ -1,5 +1,5 @@
-// Each holder of a body against the worker's budget, on real sockets. The clock stands still unless a test
-// moves it. The worker has no disk here; body-disk.test.ts gives it one.
+// Tests everything that buffers a body against the worker's memory budget, on real sockets. The clock is
+// frozen unless a test moves it. The worker has no disk here; body-disk.test.ts gives it one.
 import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
@@ -22,7 +22,7 @@ import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
 import { type PendingExchange, type RawRequest, readFullResponse } from '../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-/** A route has room for two bodies, and a third one overdraws. */
+/** A route has capacity for two bodies, and a third exceeds it. */
 const budgetBytes = 500_000
 const body = 'x'.repeat(200_000)
 const heldBytesMax = 32 * 2 ** 20
@@ -85,7 +85,7 @@ forEachProtocol('the budget for bodies', (way) => {
 
   const count = (counter: Counter) => new ProxyCounters(gateway.counters).get(counter)
 
-  /** Every byte must come back. */
+  /** Every byte must be returned to the budget. */
   async function abandonAll(): Promise<void> {
     for (const exchange of begun.splice(0)) exchange.abandon()
     let left: number[] = []
@@ -140,7 +140,7 @@ forEachProtocol('the budget for bodies', (way) => {
     return stalled
   }
 
-  /** Adds a route that has no room left. Its plugins read the bodies of requests. */
+  /** Adds a route that has no capacity left. Its plugins read the bodies of requests. */
   async function addFullRoute(configs: Record<string, JsonObject> = {}, port?: number) {
     await addRoute('/full', { reads: {}, ...configs }, port)
     return stall('/full', 3)
@@ -159,14 +159,14 @@ forEachProtocol('the budget for bodies', (way) => {
         .on('end', () => response.writeHead(200, { 'Content-Type': 'text/plain', ...headers }).end(bytes))
   }
 
-  it('refuses a body that finds no room for reading ahead, and does not send it in chunks', async () => {
+  it('rejects a body that finds no free memory for buffering, and does not send it in chunks', async () => {
     await addRoute('/plain', {})
     await stall('/plain', 3)
     expect(await afterTheWait(post('/plain', [body, 'end']))).include({ status: 503 })
     expect(upstream.requests).equal(0)
   })
 
-  it('refuses a body that a plugin needs after the wait, and says why', async () => {
+  it('rejects a body that a plugin needs after the wait, and reports why', async () => {
     await addFullRoute()
     const { status, headers } = await afterTheWait(post('/full'))
     expect([status, headers['retry-after'], count('bodiesRefused')]).deep.equal([503, '1', 1])
@@ -203,7 +203,7 @@ forEachProtocol('the budget for bodies', (way) => {
     }
   })
 
-  it('sends a body that a plugin has read with its length, and again, without further room', async () => {
+  it('sends a body that a plugin has read with its length, and retries it, without using more memory', async () => {
     await addRoute('/read', { reads: {} })
     await stall('/read', 1)
     const answer = upstream.answer
@@ -216,7 +216,7 @@ forEachProtocol('the budget for bodies', (way) => {
     expect(count('bodiesNotHeld')).equal(0)
   })
 
-  it('lets no request past a guard whose body finds no room @slow', async () => {
+  it('lets no request bypass a security plugin if its body finds no free memory @slow', async () => {
     const anonymous = gateway.add('consumers', { username: 'bob' }).id as string
     gateway.add('hmacauth_credentials', { consumer: anonymous, username: 'bob', secret: 'secret' })
     const guards: Record<string, JsonObject> = {
@@ -247,7 +247,7 @@ forEachProtocol('the budget for bodies', (way) => {
     expect(upstream.requests).equal(0)
   })
 
-  it('does not retry a body that it had no room to keep', async () => {
+  it('does not retry a body that it had no memory to keep', async () => {
     await addRoute('/plain', {})
     upstream.answer = (request) => request.resume().on('end', () => request.socket.destroy())
     const attempts = async () => {
@@ -274,7 +274,7 @@ forEachProtocol('the budget for bodies', (way) => {
     }
   })
 
-  it('makes a response that a plugin changes wait for room @slow', async () => {
+  it('makes a response that a plugin changes wait for free memory @slow', async () => {
     const [first] = await addFullRoute({ changes: {} })
     respondWith(body)
     expect(await afterTheWait(ask('/full'))).include({ status: 503 })
@@ -290,7 +290,7 @@ forEachProtocol('the budget for bodies', (way) => {
     expect(await afterTheWait(ask('/full'))).include({ status: 503 })
   })
 
-  it('counts a changed response until the client has taken it @slow', async () => {
+  it('counts a changed response until the client has received it @slow', async () => {
     await addRoute('/large', { changes: {} })
     respondWith(Buffer.alloc(heldBytesMax))
     const response = await begin('/large').answer
@@ -299,7 +299,7 @@ forEachProtocol('the budget for bodies', (way) => {
     await eventually(() => expect(count('heldBodyBytes')).equal(0))
   })
 
-  it('counts a body that was read ahead until the service has taken it @slow', async () => {
+  it('counts a body that was read ahead until the service has received it @slow', async () => {
     await addRoute('/plain', {})
     const { promise: arrived, resolve } = Promise.withResolvers<IncomingMessage>()
     upstream.answer = resolve
@@ -311,7 +311,7 @@ forEachProtocol('the budget for bodies', (way) => {
     expect(count('open')).equal(1)
   })
 
-  it('neither stores nor copies a response for proxy-cache without room', async () => {
+  it('neither stores nor copies a response for proxy-cache without free memory', async () => {
     await addRoute('/full', { reads: {}, 'proxy-cache': { strategy: 'memory' } })
     respondWith(body)
     const statusOf = async (path: string) => {
@@ -342,7 +342,7 @@ forEachProtocol('the budget for bodies', (way) => {
     ).equal('cut')
   })
 
-  it('gets every byte back, however requests end @slow', async () => {
+  it('returns every byte to the budget, however requests end @slow', async () => {
     upstream.answer = (request, response) =>
       request.resume().on('end', () => {
         const ending = request.url?.split('/')[2]

@@ -1,4 +1,4 @@
-// Uploads that do not fit into memory, on real sockets and a real file. The clock stands still unless a test
+// Uploads that do not fit into memory, on real sockets and a real file. The clock is frozen unless a test
 // moves it.
 
 import { randomBytes } from 'node:crypto'
@@ -142,7 +142,7 @@ forEachProtocol('bodies on disk', (way) => {
       expect(file.writes).above(0)
     })
 
-  it('finds the length of a slow upload that is as large as the bound @slow', async () => {
+  it('finds the length of a slow upload that is as large as the disk budget @slow', async () => {
     const body = textOf(diskBytes)
     const exchange = await stall('/plain', body.slice(0, 1_000_000))
     clock.advance(30_000)
@@ -158,7 +158,7 @@ forEachProtocol('bodies on disk', (way) => {
     expect(framingOf(body)).equal(300_000)
   })
 
-  it('streams a body that alone exceeds the bound, with a warning @slow', async () => {
+  it('streams a body that alone exceeds the disk budget, with a warning @slow', async () => {
     const body = textOf(diskBytes + 300_000)
     await put('/plain', body)
     expect(framingOf(body)).equal('chunked')
@@ -166,7 +166,7 @@ forEachProtocol('bodies on disk', (way) => {
     expect(count('diskBudgetSpentAt')).equal(clock.now())
   })
 
-  it('refuses a body if others of its route have spent the bound, and serves another route', async () => {
+  it('rejects a body if others of its route have exhausted the disk budget, and serves another route', async () => {
     await stall('/plain', textOf(diskBytes))
     const { status, body } = await readFullResponse(begin('/plain', { body: [textOf(600_000)] }))
     expect(`${status} ${body}`).match(/^503 .*no disk space left/s)
@@ -174,7 +174,7 @@ forEachProtocol('bodies on disk', (way) => {
     expect(await put('/other', textOf(200_000))).equal(200)
   })
 
-  it('serves the original while the uploads for a canary have spent the bound', async () => {
+  it('serves the original service while uploads for a canary have exhausted the disk budget', async () => {
     const config = { percentage: 100, upstream_uri: '/new', canary_by_header_name: 'X-Canary' }
     gateway.add('plugins', { name: 'canary', config: await routeModel.complete('canary', config) })
     await stall('/plain', textOf(diskBytes))
@@ -184,7 +184,7 @@ forEachProtocol('bodies on disk', (way) => {
     expect(file.writes).above(before)
   })
 
-  it('sends a body again whose service has left while it was read from the file', async () => {
+  it('resends a body whose service disconnected while the body was read from the file', async () => {
     const { answer } = upstream
     const retried = () => until(() => count('retries') === 1)
     file.beforeRead = (block) => (block === 1 ? retried() : undefined)
@@ -206,7 +206,7 @@ forEachProtocol('bodies on disk', (way) => {
 
   for (const path of ['/plain', '/reads']) {
     for (const moment of ['beforeWrite', 'beforeRead'] as const)
-      it(`serves others while the disk hangs, and frees all if the client leaves (${path}, ${moment})`, async () => {
+      it(`serves others while the disk hangs, and frees all if the client disconnects (${path}, ${moment})`, async () => {
         const { promise, resolve } = Promise.withResolvers<void>()
         let calls = 0
         file[moment] = () => (calls++ === 0 ? promise : undefined)
@@ -218,7 +218,7 @@ forEachProtocol('bodies on disk', (way) => {
         resolve()
       })
 
-    it(`refuses a body for ${path} that the disk does not give back`, async () => {
+    it(`rejects a body for ${path} that cannot be read back from disk`, async () => {
       file.beforeRead = (block) => (block === 1 ? failure('EIO') : undefined)
       expect(await put(path, textOf(400_000))).equal(503)
       expect(logged()).include('EIO')
@@ -276,7 +276,7 @@ forEachProtocol('bodies on disk', (way) => {
       expect([framingOf(body), String(await copy) === body]).deep.equal([body.length, true])
     })
 
-  it('refuses a body that a plugin is still reading if the disk does not give it back', async () => {
+  it('rejects a body that a plugin is still reading if it cannot be read back from disk', async () => {
     file.beforeRead = () => failure('EIO')
     const exchange = await stall('/copies', textOf(300_000))
     access.resolve()
@@ -285,7 +285,7 @@ forEachProtocol('bodies on disk', (way) => {
     expect(logged()).include('EIO')
   })
 
-  it('refuses a large body if connections have taken all file descriptors', async () => {
+  it('rejects a large body if connections have taken all file descriptors', async () => {
     file.beforeWrite = () => failure('EMFILE')
     expect(await put('/plain', textOf(800_000))).equal(503)
     expect(logged()).include('EMFILE')
@@ -305,13 +305,13 @@ forEachProtocol('bodies on disk', (way) => {
     expect(logged()).include('ENOSPC')
   })
 
-  it('refuses a large body if other bodies have filled the disk', async () => {
+  it('rejects a large body if other bodies have filled the disk', async () => {
     await stall('/other', textOf(500_000))
     file.beforeWrite = (block) => (block > 10 ? failure('ENOSPC') : undefined)
     expect(await put('/plain', textOf(800_000))).equal(503)
   })
 
-  it('refuses a body that has neither memory nor a writable disk, and logs why', async () => {
+  it('rejects a body that has neither memory nor a writable disk, and logs why', async () => {
     file.beforeWrite = () => failure('EROFS')
     await stall('/plain', textOf(heldBytesMax))
     const status = put('/plain', textOf(heldBytesMax))

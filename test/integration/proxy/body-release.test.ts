@@ -109,7 +109,7 @@ forEachProtocol('the release of held bodies', (way) => {
     await readFullResponse(exchange)
   })
 
-  it('holds the body for the phase log of a custom plugin', async () => {
+  it('holds the body for the log phase of a custom plugin', async () => {
     const { exchange, response } = await send('POST', 'logs')
     response.end()
     await readFullResponse(exchange)
@@ -117,7 +117,7 @@ forEachProtocol('the release of held bodies', (way) => {
     expect(String(await logged) === body).equal(true)
   })
 
-  it('holds the body for the timers and cleanups of a custom plugin that has only the phase access', async () => {
+  it('holds the body for the timers and cleanups of a custom plugin that has only the access phase', async () => {
     const { exchange, response } = await send('POST', 'audits')
     expect(String(await readAgain()) === body).equal(true)
     response.end()

@@ -1,4 +1,4 @@
-// Requests on a route with `request_buffering`, on real sockets. The clock stands still unless a test moves
+// Requests on a route with `request_buffering`, on real sockets. The clock is frozen unless a test moves
 // it.
 import { randomBytes } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
@@ -156,7 +156,7 @@ forEachProtocol('buffered uploads', (way) => {
     }
   }
 
-  it('keeps a steady slow client from the service, and counts its time as that of the proxy', async () => {
+  it("buffers a steady slow client's upload before it contacts the service, and counts that time as proxy latency", async () => {
     await start()
     const exchange = begin(7, resumable)
     for (let bytes = 1; bytes <= 4; bytes++) {
@@ -171,7 +171,7 @@ forEachProtocol('buffered uploads', (way) => {
   })
 
   for (const [title, bytes] of Object.entries(sizes)) {
-    it(`streams ${title} on when the client of a resumable upload pauses`, async () => {
+    it(`starts streaming ${title} when the client of a resumable upload pauses`, async () => {
       await start({ outbound: { uploadPauseMs: 1 } })
       const part = textOf(bytes)
       const exchange = await upload(part, 'PATCH', resumable)
@@ -183,7 +183,7 @@ forEachProtocol('buffered uploads', (way) => {
       expect(matches(`${part}end`)).deep.equal([true])
     })
 
-    it(`gives the service all received bytes of ${title} whose resumable upload breaks off`, async () => {
+    it(`gives the service all received bytes of ${title} whose resumable upload is aborted`, async () => {
       await start()
       const part = textOf(bytes)
       const exchange = await upload(part, 'PATCH', resumable)
@@ -194,7 +194,7 @@ forEachProtocol('buffered uploads', (way) => {
       expect(gateway.lines.filter(({ sentence }) => sentence !== 'a client was refused')).deep.equal([])
     })
 
-    it(`gives the service nothing of ${title} whose ordinary upload breaks off`, async () => {
+    it(`gives the service nothing of ${title} whose ordinary upload is aborted`, async () => {
       await start()
       cut(await upload(textOf(bytes)))
       await until(() => count('open') === 0)
@@ -211,7 +211,7 @@ forEachProtocol('buffered uploads', (way) => {
     })
 
   for (const [method, headers] of waitingForTheRest)
-    it(`holds a paused ${method} with ${headers[0] ?? 'a length'} until its end, and drops one that breaks off`, async () => {
+    it(`holds a paused ${method} with ${headers[0] ?? 'a length'} until its end, and drops one that is aborted`, async () => {
       await start()
       const paused = await upload('part', method, headers)
       clock.advance(2 * pauseMs)
@@ -222,7 +222,7 @@ forEachProtocol('buffered uploads', (way) => {
       expect([matches('partend'), upstream.connections]).deep.equal([[true], 1])
     })
 
-  it('gives the service nothing of a resumable upload without a length that pauses and breaks off', async () => {
+  it('gives the service nothing of a resumable upload without a length that pauses and is aborted', async () => {
     await start()
     const headers = ['Host', 'test', 'Transfer-Encoding', 'chunked', ...resumable]
     const exchange = way.begin(gateway, '/', { method: 'PATCH', headers, isOpen: true })
@@ -235,7 +235,7 @@ forEachProtocol('buffered uploads', (way) => {
     expect(upstream.connections).equal(0)
   })
 
-  it('gives a stalled upload 408, keeps it from the service, and logs how a route streams it', async () => {
+  it('gives a stalled upload 408, does not forward it, and logs how to make the route stream it', async () => {
     await start({ limits: { upload: { graceMs: 2 * pauseMs, bytesPerSecond: 0 } } })
     const exchange = await upload('part', 'POST')
     while (gateway.lines.length === 0 && clock.now() < 3 * pauseMs) clock.advance(100)
@@ -284,7 +284,7 @@ forEachProtocol('buffered uploads', (way) => {
       await until(() => seen[0]?.request.complete === true && count('open') === 0)
     })
 
-  it('closes the connection to the service when the client leaves after its upload', async () => {
+  it('closes the connection to the service when the client disconnects after its upload', async () => {
     await start()
     const whole = new Promise<IncomingMessage>((resolve) => {
       upstream.answer = (request) => request.resume().on('end', () => resolve(request))
@@ -297,7 +297,7 @@ forEachProtocol('buffered uploads', (way) => {
     expect([count('retries'), gateway.lines]).deep.equal([0, []])
   })
 
-  it('gives the service a complete upload whose client leaves before it is passed on', async () => {
+  it('gives the service a complete upload whose client disconnects before it is passed on', async () => {
     await start({ outbound: { socketsMax: 1 } })
     const { body, exchange, release } = await queueUpload()
     await leave(exchange)
@@ -316,7 +316,7 @@ forEachProtocol('buffered uploads', (way) => {
     expect(upstream.requests).equal(1)
   })
 
-  it('does not retry an upload that broke off', async () => {
+  it('does not retry an upload that was aborted', async () => {
     await start()
     failOnce()
     const exchange = await upload(textOf(400_000), 'PUT', resumable)
@@ -325,7 +325,7 @@ forEachProtocol('buffered uploads', (way) => {
     expect([upstream.requests, count('retries')]).deep.equal([1, 0])
   })
 
-  it('ends an upload that broke off if its service is down', async () => {
+  it('ends an upload that was aborted if its service is down', async () => {
     await start()
     const exchange = await upload('part', 'PUT', resumable)
     await upstream.stop()
@@ -348,7 +348,7 @@ forEachProtocol('buffered uploads', (way) => {
   })
 
   for (const diskBytes of [0, 200_000])
-    it(`streams a body on that fills the memory and ${diskBytes} bytes of disk`, async () => {
+    it(`switches to streaming for a body that fills the memory and ${diskBytes} bytes of disk`, async () => {
       await start({ budgetBytes: 100_000, diskBytes })
       const part = textOf(800_000)
       const exchange = await upload(part)
@@ -358,7 +358,7 @@ forEachProtocol('buffered uploads', (way) => {
     })
 
   for (const [method, status] of Object.entries({ PUT: 200, POST: 502 }))
-    it(`gives ${status} to a large ${method} whose first attempt fails`, async () => {
+    it(`responds with ${status} to a large ${method} whose first attempt fails`, async () => {
       await start()
       failOnce()
       const part = textOf(600_000)
@@ -372,7 +372,7 @@ forEachProtocol('buffered uploads', (way) => {
     expect(await finish(await upload(textOf(600_000)))).include({ status: 413, body: 'large' })
   })
 
-  it('answers Expect without the service', async () => {
+  it('responds to Expect without contacting the service', async () => {
     await start()
     const exchange = begin(3, ['Expect', '100-continue'])
     await nextEvent(exchange.body, 'continue')
@@ -382,20 +382,20 @@ forEachProtocol('buffered uploads', (way) => {
   })
 
   if (!way.isHttp2)
-    it('answers Expect for an empty body too, as nginx does', async () => {
+    it('responds to Expect for an empty body too, as nginx does', async () => {
       await start()
       const { status, informed } = await readFullResponse(begin(0, ['Expect', '100-continue']))
       expect([informed.length, status]).deep.equal([1, 200])
     })
 
-  it('does not ask for the body of a request that a plugin refuses', async () => {
+  it('sends no 100 Continue for a request that a plugin rejects', async () => {
     await start()
     gateway.add('plugins', { name: 'refuses', config: {} })
     const answer = await readFullResponse(begin(600_000, ['Expect', '100-continue']))
     expect(answer).deep.include({ status: 403, informed: [] })
   })
 
-  it('sends nothing of an upload that an administrator ends', async () => {
+  it('sends nothing of an upload that an administrator terminates', async () => {
     await start()
     const exchange = await upload(textOf(200_000))
     const ended = gateway.gateway.endRequests({ kind: 'route', ids: [route.id as string] })

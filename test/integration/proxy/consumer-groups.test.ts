@@ -1,5 +1,5 @@
-// Which configuration runs for the member of a group. system/plugins/consumer-groups.test.ts has files, the
-// Admin API and the cluster.
+// Tests which plugin configuration runs for the member of a group. system/plugins/consumer-groups.test.ts has
+// files, the Admin API and the cluster.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
@@ -73,7 +73,7 @@ describe('consumer groups', () => {
     expect(await messageFor('bob')).to.equal('route service')
   })
 
-  it('keep the cached responses of former groups from a consumer, also those of acl', async () => {
+  it('do not serve a consumer the responses that were cached for its previous groups, including acl groups', async () => {
     upstream.answer = (_, response) => response.writeHead(200, { 'Content-Type': 'text/plain' }).end('plan')
     await configure('proxy-cache', { strategy: 'memory' })
     await configure('acl', { deny: ['banned'] })
@@ -88,7 +88,7 @@ describe('consumer groups', () => {
     expect([await status(), await status()]).to.deep.equal(['Miss', 'Hit'])
   })
 
-  it('let the first name win between equal scopes, also after a renaming', async () => {
+  it('choose the group with the first name between equal scopes, also after a rename', async () => {
     const silver = join('silver')
     await answer('silver', { consumer_group: silver })
     await answer('gold', { consumer_group: join('gold') })
@@ -98,7 +98,7 @@ describe('consumer groups', () => {
     expect((await call('bob')).status).to.equal(200)
   })
 
-  it('give 503 for an unknown membership, and ask for no membership without groups', async () => {
+  it('respond with 503 if a membership cannot be looked up, and look up none if no groups exist', async () => {
     const view = gateway.catalog.view.bind(gateway.catalog)
     gateway.catalog.view = (...given) => {
       const opened = view(...given)
@@ -112,12 +112,12 @@ describe('consumer groups', () => {
     expect((await call()).status).to.equal(503)
   })
 
-  it('keep their plugins from others if a service has the same id', async () => {
+  it('do not apply their plugins to non-members if a service has the same id', async () => {
     await answer('gold', { consumer_group: add('consumer_groups', { id: ids.service, name: 'gold' }) })
     expect((await call('bob')).status).to.equal(200)
   })
 
-  it('have their own places in limit-conn', async () => {
+  it('have their own slots in limit-conn', async () => {
     await configure('limit-conn', { conn: 1 })
     await configure('limit-conn', { conn: 1 }, { consumer_group: join('gold') })
     const arrival = Promise.withResolvers<() => void>()
@@ -143,7 +143,7 @@ describe('consumer groups', () => {
     expect(await statuses()).to.deep.equal([403, 200])
   })
 
-  it('leave their name to a custom plugin that has it', () => {
+  it('yield their name to a custom plugin with the same name', () => {
     const table = defineEntity({ name: 'consumer_groups', fields: credentialFields, lookups: [] })
     const plugin = definePlugin({ name: 'plans', entities: [table], phases: {} })
     const plugins = pluginTypes(joinPlugins(shippedParts, [{ name: 'plans', plugin }]))

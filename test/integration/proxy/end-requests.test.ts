@@ -38,7 +38,7 @@ describe('ending open requests', () => {
       phases: { access: () => new Promise<undefined>((resolve) => gated.push(() => resolve(undefined))) },
     })
 
-  /** Answers with more than the system's buffers take. */
+  /** Responds with more data than the socket buffers hold. */
   const bulk = definePlugin({
     name: 'bulk',
     priority: 1,
@@ -101,7 +101,7 @@ describe('ending open requests', () => {
       ofBob.destroy()
     })
 
-  it('ends the streams of a route that was deleted, and of no other route', async () => {
+  it('closes the streams of a route that was deleted, and of no other route', async () => {
     await start()
     for (const key of ['a', 'b']) await begin(await connect(gateway.port), '/events', key)
     subject.remove()
@@ -126,7 +126,7 @@ describe('ending open requests', () => {
       await Promise.all(clients.map((client) => closeOf(client.resume())))
     })
 
-    it(`resets a connection whose orderly end waits behind unsent data, in the ${lane} lane @slow`, async () => {
+    it(`resets a connection whose graceful close waits behind unsent data, in the ${lane} lane @slow`, async () => {
       await start(route, { lane })
       subject.addPlugin('bulk')
       for (const client of [await connect(gateway.port), await connectTls(gateway.tlsPort)]) {
@@ -155,7 +155,7 @@ describe('ending open requests', () => {
       expect(open).to.have.length(1)
     })
 
-    it(`answers 503 to a request without a response head, in the ${lane} lane`, async () => {
+    it(`responds with 503 to a request whose response has not begun, in the ${lane} lane`, async () => {
       await start(route, { lane })
       const answer = askAs('a')
       await eventually(() => expect(open.length).to.equal(1))
@@ -168,7 +168,7 @@ describe('ending open requests', () => {
     })
   }
 
-  it('keeps the part of a response out of proxy-cache', async () => {
+  it('keeps a partial response out of proxy-cache', async () => {
     await start()
     const config = { strategy: 'memory', content_type: ['text/plain'] }
     subject.addPlugin('proxy-cache', await route.complete('proxy-cache', config))
@@ -186,7 +186,7 @@ describe('ending open requests', () => {
     expect(String((await askAs('a')).body)).to.equal('whole')
   })
 
-  it('answers a request at once whose consumer is known while a plugin still holds it', async () => {
+  it('responds immediately to a request of a known consumer while a plugin still holds it', async () => {
     await start()
     subject.addPlugin('late-gate')
     const answer = askAs('a')
@@ -214,7 +214,7 @@ describe('ending open requests', () => {
       expect((await ofBob).status).to.equal(200)
     })
 
-  it('resets one HTTP/2 stream, and leaves its neighbour', async () => {
+  it('resets one HTTP/2 stream, and leaves another stream on the connection open', async () => {
     await start()
     const session = await connectHttp2(gateway.tlsPort)
     const stream = async (apikey: string) => {
@@ -231,7 +231,7 @@ describe('ending open requests', () => {
     session.destroy()
   })
 
-  it('does not wait for an HTTP/2 client whose window has no room for the error page', async () => {
+  it('does not wait for an HTTP/2 client whose window is too small for the error page', async () => {
     await start()
     const session = await connectHttp2(gateway.tlsPort)
     await new Promise((resolve) => session.settings({ initialWindowSize: 0 }, resolve))

@@ -58,7 +58,7 @@ describe('explain', () => {
   const addRoute = (name: string, row: Row) =>
     gateway.add('routes', { name, service: service.id as string, hosts: ['shop.test'], ...row })
 
-  it('quotes the expression that takes a request, and the comparisons that others need', async () => {
+  it('quotes the expression that matches a request, and the comparisons that other routes would need', async () => {
     const add = (name: string, expression: string, priority = 0) =>
       addRoute(name, { hosts: null, expression, priority })
     add('office', 'http.path ^= "/a" &&\n  net.src.ip in 10.0.0.0/8', 1)
@@ -75,7 +75,7 @@ describe('explain', () => {
     ])
   })
 
-  it('names a disabled plugin, and the wider one that still applies', async () => {
+  it('reports a disabled plugin, and the plugin with a wider scope that still applies', async () => {
     const route = addRoute('open', { paths: ['/open'] })
     addRoute('other', { paths: ['/other'] })
     gateway.add('plugins', { name: 'badge', service: service.id as string, config: {} })
@@ -88,7 +88,7 @@ describe('explain', () => {
     expect(await explain('http://shop.test/other')).not.property('disabled_plugins')
   })
 
-  it('names a stored expression that cannot run, whose route refuses requests', async () => {
+  it('reports a stored expression that cannot run, whose route rejects requests', async () => {
     addRoute('open', { paths: ['/'] })
     addRoute('guarded', { hosts: null, expression: 'http.cookies.a == "b"' })
     const { status, message } = await explain('http://shop.test/a')
@@ -96,7 +96,7 @@ describe('explain', () => {
     expect(message).include('guarded').and.include('http.cookies.a is not a request field')
   })
 
-  it('says where a request goes, and which routes came close', async () => {
+  it('reports where a request goes, and which routes almost match', async () => {
     const route = addRoute('orders', { paths: ['/v1/orders'] })
     addRoute('beta', { paths: ['/v1/orders'], headers: { 'X-Channel': ['beta'] } })
     addRoute('fallback', { paths: ['/v1'] })
@@ -117,7 +117,7 @@ describe('explain', () => {
     ])
   })
 
-  it('lists the closest routes of a request that none takes', async () => {
+  it('lists the closest routes of a request that no route matches', async () => {
     addRoute('items', { paths: ['/v1/items'], methods: ['GET'] })
     addRoute('orders', { paths: ['/v1/orders'], methods: ['GET'] })
     addRoute('legacy', { paths: ['/v1'], hosts: ['old.test'] })
@@ -130,7 +130,7 @@ describe('explain', () => {
     ])
   })
 
-  it('asks plugins what they would answer, and runs none', async () => {
+  it('reports how plugins would respond, without running them', async () => {
     const route = addRoute('orders', {})
     for (const name of ['badge', 'counter', 'closed'])
       gateway.add('plugins', { name, route: route.id as string, enabled: true, config: {} })
@@ -166,7 +166,7 @@ describe('explain', () => {
     ])
   })
 
-  it('says that mtls-auth misses a certificate, unless a consumer stands in for it', async () => {
+  it('reports that mtls-auth lacks a certificate, unless a consumer is given in its place', async () => {
     const route = addRoute('orders', {}).id as string
     gateway.add('plugins', { name: 'mtls-auth', route, enabled: true, config: { anonymous: null } })
     const refused = await explain('https://shop.test/')
@@ -184,7 +184,7 @@ describe('explain', () => {
     expect(JSON.stringify(plugin)).include('Authorization:******').include('x-a').not.include('c2VjcmV0')
   })
 
-  it('names the API that keeps a request, and the one that loses it', async () => {
+  it('reports the API that wins a request, and the API that loses it', async () => {
     const api = gateway.addApi({ name: 'old', request_path: '/v1', upstream_url: 'http://old.test:9000' })
     gateway.add('routes', { name: 'same', paths: ['/v1'], service: service.id as string })
     const kept = await explain('http://shop.test/v1/x')
@@ -204,7 +204,7 @@ describe('explain', () => {
     expect([taken.api, taken.route?.name, taken.close[0]?.api?.name]).deep.equal([null, 'orders', 'old'])
   })
 
-  it('reports requests that the gateway itself refuses', async () => {
+  it('reports requests that the gateway itself rejects', async () => {
     addRoute('orders', { service: null })
     addRoute('secure', { paths: ['/s'], protocols: ['https'] })
     const refusal = async (url: string) => {

@@ -1,4 +1,5 @@
-// A worker that is full, over real sockets: which requests are shed, and which connections make room.
+// Tests a worker at its connection limit, over real sockets: which requests are shed, and which connections
+// are closed to free a slot.
 import type { ServerResponse } from 'node:http'
 import net, { type Socket } from 'node:net'
 import { expect } from 'chai'
@@ -22,7 +23,7 @@ import { parserPaths } from '../../support/proxy/parser-paths.ts'
 import { ask, connect, connectTls, exchange } from '../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../support/wait.ts'
 
-describe('a worker that is full', () => {
+describe('a worker at its connection limit', () => {
   let clock: ManualClock
   let upstream: Upstream
   let gateway: TestGateway
@@ -87,7 +88,7 @@ describe('a worker that is full', () => {
     upstream.answer = ({ url }, response) => void (url === '/well' ? response.end() : response.write('event'))
   }
 
-  /** Opens event streams of the sick service on one HTTP/2 connection. */
+  /** Opens event streams of the unhealthy service on one HTTP/2 connection. */
   async function openStreams(streams: number) {
     streamEvents()
     const session = await connectHttp2(gateway.port, null)
@@ -144,7 +145,7 @@ describe('a worker that is full', () => {
 
   describe('sheds', () => {
     for (const model of [route, api])
-      it(`the surplus of a hanging ${model.subject}, logs it, and serves other requests`, async () => {
+      it(`the excess requests of a hanging ${model.subject}, logs it, and serves other requests`, async () => {
         await start(4, {}, model)
         sick.addPlugin('recorder')
         await fill(4)
@@ -180,7 +181,7 @@ describe('a worker that is full', () => {
         expect((await askFor(healthy)).status).to.equal(hanging === 'always' ? 200 : 503)
       })
 
-    it('only the canary if its queue of limit-conn fills the worker', async () => {
+    it('only the canary if its limit-conn queue fills the worker', async () => {
       await start(4)
       const config = { upstream_uri: '/new', percentage: 0, canary_by_header_name: 'canary' }
       sick.addPlugin('canary', await route.complete('canary', config))
@@ -204,7 +205,7 @@ describe('a worker that is full', () => {
       expect((await ask(gateway.port, '/well')).status).to.equal(200)
     })
 
-    it('before plugins run, and counts the requests that wait in one', async () => {
+    it('requests before plugins run, and counts the requests that wait in a plugin', async () => {
       const { calls, plugin } = hangingPlugin()
       await start(4, { plugins: [plugin] })
       sick.addPlugin('hanging')
@@ -213,7 +214,7 @@ describe('a worker that is full', () => {
       expect(calls.count).to.equal(4)
     })
 
-    it('a service with open streams only when no place is free', async () => {
+    it('a service with open streams only when no slot is free', async () => {
       await start(4)
       streamEvents()
       for (let i = 0; i < 4; i++) expect(await askOn(await open(), get('/sick'))).to.match(/^HTTP\/1.1 200 /)
@@ -221,7 +222,7 @@ describe('a worker that is full', () => {
       expect((await ask(gateway.port, '/well')).status).to.equal(200)
     })
 
-    it('a service whose HTTP/2 streams take all places, and no other service', async () => {
+    it('a service whose HTTP/2 streams take all slots, and no other service', async () => {
       await start(4)
       const session = await openStreams(4)
       expect(await requestHttp2(session, { ':path': '/sick' })).to.include({ status: 503 })
@@ -242,7 +243,7 @@ describe('a worker that is full', () => {
       expect(count('shed')).to.equal(0)
     })
 
-    it('calls that share one HTTP/2 connection, with the status of gRPC', async () => {
+    it('calls that share one HTTP/2 connection, with a gRPC status', async () => {
       await start(4)
       const session = await connectHttp2(gateway.port, null)
       cleanups.push(() => session.destroy())
@@ -276,7 +277,7 @@ describe('a worker that is full', () => {
       expect((await ask(gateway.port, '/well')).status).to.equal(200)
     })
 
-    it('no request that is only explained, and names the service', async () => {
+    it('no request that is only explained, and the explanation reports the service', async () => {
       await start(4)
       await fill(4)
       const question = { method: 'GET', headers: {}, from: '127.0.0.1', consumers: undefined }
@@ -291,7 +292,7 @@ describe('a worker that is full', () => {
     })
   })
 
-  describe('makes room', () => {
+  describe('frees a connection slot', () => {
     for (const lane of parserPaths) {
       it(`by closing the longest idle connection, ${lane} lane`, async () => {
         await start(2, { lane })
@@ -318,7 +319,7 @@ describe('a worker that is full', () => {
       })
     }
 
-    it('without closing a slow newcomer because the limit is full of requests and recent clients', async () => {
+    it('without closing a slow new connection because requests and recent clients fill the limit', async () => {
       await start(2)
       const slow = await open()
       clock.advance(idleAfterMs)
@@ -346,7 +347,7 @@ describe('a worker that is full', () => {
       expect(await askOn(first)).to.include('Connection: keep-alive')
     })
 
-    it('without closing a client between two requests while a flood overflows the reserve', async () => {
+    it('without closing a client between two requests while a flood overflows the reserved slots', async () => {
       await start(2)
       const busy = await open()
       await askOn(busy)
@@ -356,7 +357,7 @@ describe('a worker that is full', () => {
       expect((await ask(gateway.port, '/well')).status).to.equal(200)
     })
 
-    it('without closing an idle connection on which the next head has begun', async () => {
+    it('without closing an idle connection on which the next request has begun', async () => {
       await start(2, { lane: 'ordinary' })
       const [sending, idle] = [await open(), await open()] as [Socket, Socket]
       await askOn(sending)
@@ -369,7 +370,7 @@ describe('a worker that is full', () => {
       expect(await askOn(sending, 'Host: test\r\n\r\n')).to.match(/^HTTP\/1.1 200 /)
     })
 
-    it('and lets a TLS client in the reserve wait until another handshake has ended @slow', async () => {
+    it('and lets a TLS client in a reserved slot wait until another handshake has ended @slow', async () => {
       await start(1, { reserve: 2 * handshakesMax })
       await fill(1)
       keep(await connect(gateway.tlsPort))

@@ -19,7 +19,7 @@ forRoutesAndApis('a request that comes back to the gateway', (model) => {
     model.forward(from, { path: '/loop', url: `${protocol}://127.0.0.1:${port}` })
   const { subject } = model
 
-  it(`gets 508, and the log names its ${subject}`, async () => {
+  it(`gets 508, and the log identifies its ${subject}`, async () => {
     const { id } = forward(one, one.port)
     const { status, body } = await ask(one.port, '/loop')
     expect([status, JSON.parse(body).message]).deep.equal([
@@ -55,7 +55,7 @@ forRoutesAndApis('a request that comes back to the gateway', (model) => {
     expect((await ask(one.port, '/loop', { headers })).status).equal(508)
   })
 
-  it('is recognized by Via if a proxy in between has replaced X-Forwarded-For', async () => {
+  it('is recognized as a loop by its Via header if a proxy in between has replaced X-Forwarded-For', async () => {
     forward(one, other.port)
     const via = Array.from({ length: 10 }, () => '1.1 troop/0.2.0, 1.1 nginx').join(', ')
     expect((await ask(one.port, '/loop', { headers: ['Host', 'test', 'Via', via] })).status).equal(508)

@@ -1,4 +1,4 @@
-// Bodies that a plugin has to see whole, on real sockets; all others pass as they come (proxy.test.ts).
+// Bodies that a plugin has to see in full, on real sockets; all others are streamed (proxy.test.ts).
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib'
@@ -19,7 +19,7 @@ forEachProtocol('buffered bodies', (way) => {
   let upstream: Upstream
   let gateway: TestGateway
   let api: Row
-  /** Of the plugins `first` and `second`, as the test at hand has them. */
+  /** The phases of the plugins `first` and `second`, which each test sets. */
   let first: Phases
   let second: Phases
 
@@ -161,9 +161,9 @@ forEachProtocol('buffered bodies', (way) => {
       expect(seen(await postInPieces(body, body)).body).equal('other')
     })
 
-    // Over HTTP/2 nothing is behind a body but its own stream.
+    // Over HTTP/2, no other request can follow a body on its stream.
     if (!way.isHttp2)
-      it('takes a pipelined request behind a replaced body for itself', async () => {
+      it('parses a pipelined request after a replaced body as a separate request', async () => {
         first = replacesTheRest
         const piece = `c350\r\n${'x'.repeat(50_000)}\r\n`
         const socket = await connect(gateway.port)
@@ -175,7 +175,7 @@ forEachProtocol('buffered bodies', (way) => {
         expect(replies.match(/"body":"other"/g)).length(2)
       })
 
-    it('refuses a body that is too large to buffer, before anything goes upstream', async () => {
+    it('rejects a body that is too large to buffer, before anything goes upstream', async () => {
       first = reads()
       const asked = upstream.requests
       const refused = await post(Buffer.alloc(heldBytesMax + 1))
@@ -277,7 +277,7 @@ forEachProtocol('buffered bodies', (way) => {
       upload.body.write('hel')
       await begun.promise
       upload.abandon()
-      // A connection that ends leaves it malformed; a stream is taken back in so many words.
+      // A closed connection leaves the request malformed, whereas an HTTP/2 stream is reset explicitly.
       const status = way.isHttp2 ? 499 : 400
       expect((await gateway.record()).response).include({ status })
       expect(upstream.requests).equal(asked)
@@ -301,7 +301,7 @@ forEachProtocol('buffered bodies', (way) => {
         response.changeBody((body) => Buffer.from(change(body.toString())))
       },
     })
-    /** Sees the upstream's own bodies, and leaves them as they are. */
+    /** Reads the upstream's bodies without changing them. */
     const looks: Phases = {
       headers(response) {
         if (response.status === 200) response.changeBody((body) => body)

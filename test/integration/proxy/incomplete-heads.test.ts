@@ -1,4 +1,4 @@
-// Open connections that each hold a part of a head, on a node that runs out of memory.
+// Open connections that each hold a partial request head, on a node that runs out of memory.
 
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
@@ -16,7 +16,7 @@ import { TestGateway } from '../../support/proxy/gateway.ts'
 import { connect } from '../../support/proxy/raw-http.ts'
 import { until } from '../../support/wait.ts'
 
-describe('incomplete heads', () => {
+describe('connections with incomplete request heads', () => {
   let clock: ManualClock
   let memory: ScriptedMemory
   let gateway: TestGateway
@@ -45,7 +45,7 @@ describe('incomplete heads', () => {
     await until(() => memory.pressure >= Pressure.high)
   }
 
-  it('are not taken for idle connections while the worker does not read them', async function () {
+  it('are not mistaken for idle connections while the worker does not read them', async function () {
     if (!loadLibc()) skipWithout(this, 'glibc')
     const [accepted] = [...memory.sockets] as [Socket]
     memory.isFilledBy = (taken) => taken > 0
@@ -63,7 +63,7 @@ describe('incomplete heads', () => {
     ['severe', 0],
     ['critical', 1],
   ] as const)
-    it(`are measured, and ${evicted ? 'closed' : 'kept'} while memory is ${stage}`, async () => {
+    it(`count against the memory budget, and ${evicted ? 'closed' : 'kept'} while memory is ${stage}`, async () => {
       memory.isFilledBy = (taken) => memory.pressure >= Pressure.high && taken > 0
       await sendPartIn(stage)
       for (let ms = 0; ms < 2 * idleAfterMs; ms += evictionSweepMs) clock.advance(evictionSweepMs)

@@ -36,12 +36,12 @@ describe("a client's header with underscores", () => {
       }
     })
 
-  it('is forwarded beside a configuration that names neither spelling', async () => {
+  it('is forwarded if the configuration mentions neither spelling', async () => {
     await lua.add('request-transformer', { add: { headers: ['X-Other:own'] } })
     expect(await namesFor('X_User')).to.deep.equal(['x_user: client'])
   })
 
-  it('does not take the spelling with hyphens along', async () => {
+  it('does not cause the header with hyphens to be dropped too', async () => {
     await lua.add('request-transformer', { remove: { headers: ['X_User'] } })
     expect(await namesFor('X_User', 'X-User')).to.deep.equal(['x-user: client'])
   })
@@ -56,7 +56,7 @@ describe("a client's header with underscores", () => {
   })
 
   for (const phase of ['rewrite', 'access'])
-    it(`gives way to Lua in ${phase}, whose own header with underscores stays`, async () => {
+    it(`is dropped in favour of Lua's header in ${phase}, and Lua's own header with underscores is kept`, async () => {
       const code = `kong.service.request.clear_header("X-User")
         kong.service.request.set_header("Y-User", "own") kong.service.request.set_header("Y_User", "client")`
       await lua.add('pre-function', { [phase]: [code] }, {})

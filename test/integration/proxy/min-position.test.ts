@@ -1,4 +1,4 @@
-// Requests that ask for a position, on real sockets at both ends.
+// Requests that require a minimum log position, on real sockets at both ends.
 import { expect } from 'chai'
 import type { Row } from '../../../src/base/json.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
@@ -58,7 +58,7 @@ describe('request with X-Troop-Min-Position', () => {
     expect(upstream.requests).equal(0)
   })
 
-  it('counts and logs a refused position without an API, and runs no plugins', async () => {
+  it('counts and logs a rejected position without an API, and runs no plugins', async () => {
     await start({ minPositionWaitMs: 1 })
     expect((await asking(99)).status).equal(503)
     expect((await asking('soon')).status).equal(400)

@@ -1,4 +1,4 @@
-// A busy worker accepts the connections that wait before it serves its open ones again.
+// A busy worker accepts the pending connections before it serves its open ones again.
 import { once } from 'node:events'
 import { createServer as createHttp2Server } from 'node:http2'
 import net, { type AddressInfo, type Socket } from 'node:net'
@@ -65,8 +65,11 @@ describe('new connections to a busy worker', () => {
       })
 })
 
-describe('a worker that holds its writes', () => {
-  /** Reports a connection in each turn. On a manual clock, the hold then lasts until it is disposed. */
+describe('a worker that delays its socket writes while it accepts connections', () => {
+  /**
+   * Reports a connection in each event loop iteration. On a manual clock, the hold then lasts until it is
+   * disposed.
+   */
   function hold(writes: WriteBatch): Disposable {
     let next = setImmediate(function accept() {
       writes.onAccept()
@@ -128,7 +131,7 @@ describe('a worker that holds its writes', () => {
     expect(String(await response)).match(/^HTTP\/1.1 204/)
   })
 
-  it('holds nothing for connections beyond its limit', async () => {
+  it('delays no writes for connections beyond its limit', async () => {
     await using releases = new AsyncDisposableStack()
     const gateway = await new TestGateway({ limits: { connectionsMax: 2 }, reserve: 10 }).start()
     releases.defer(() => gateway.stop())
@@ -182,7 +185,7 @@ async function startGateway(
   return { counters, port }
 }
 
-/** Answers each piece that it gets. Returns its port. */
+/** Starts a service that responds to each chunk that it gets, and returns its port. */
 async function startService(releases: AsyncDisposableStack): Promise<number> {
   const server = net.createServer({ noDelay: true }, (socket) => {
     socket.on('error', () => {})

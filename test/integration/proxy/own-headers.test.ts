@@ -13,7 +13,7 @@ describe("plugins and the gateway's own headers", () => {
   after(() => lua?.stop())
   beforeEach(() => lua.reset())
 
-  it('gives a hit of the cache the headers of a response of the service', async () => {
+  it('gives a cache hit the same gateway headers as a response from the service', async () => {
     await lua.add('proxy-cache', { strategy: 'memory' })
     lua.upstream.answer = (_, response) => response.writeHead(404, { 'Content-Type': 'text/plain' }).end('a')
     const { via } = (await lua.send()).headers
@@ -27,7 +27,7 @@ describe("plugins and the gateway's own headers", () => {
       .and.include.keys('x-kong-proxy-latency', 'x-kong-response-latency')
   })
 
-  it("adds a Server in place of the gateway's, but not of the service's", async () => {
+  it("lets a plugin's Server header replace the gateway's, but not the service's", async () => {
     await lua.add('response-transformer', { add: { headers: ['Server:shop'] } })
     lua.upstream.answer = (_, response) => response.end()
     expect((await lua.send()).headers.server).equal('shop')
@@ -61,7 +61,7 @@ describe("plugins and the gateway's own headers", () => {
     ['ngx.exit(200)', 200],
     ['ngx.status = 403 ngx.exit(200)', 403],
   ] as const)
-    it(`makes ${status} of a 500 by ${code}`, async () => {
+    it(`turns a 500 into ${status} with ${code}`, async () => {
       await lua.add('pre-function', { header_filter: [code] })
       lua.upstream.answer = (_, response) => response.writeHead(500).end('failed')
       expect(await lua.send()).include({ status, body: '' })

@@ -1,4 +1,4 @@
-// New TLS connections on a node whose memory budget has no room for more than the minimum of eight.
+// New TLS connections on a node whose memory budget allows only the minimum of eight concurrent handshakes.
 import { once } from 'node:events'
 import { expect } from 'chai'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -15,7 +15,7 @@ describe('paced TLS handshakes', () => {
     releases.defer(async () => void (await Promise.all([gateway.stop(), clock.advance(1000)])))
     memory.enter('high')
 
-    // The clock stands still, so no connection stops being new because of its age.
+    // The clock is frozen, so no connection stops being new because of its age.
     for (let i = 0; i < 20; i++) {
       const socket = releases.adopt(await connectTls(gateway.tlsPort), (one) => void one.destroy())
       socket.write(`POST / HTTP/1.1\r\nHost: test\r\nContent-Length: 20000\r\n\r\n${'x'.repeat(20_000)}`)

@@ -128,7 +128,7 @@ forRoutesAndApis('a body that a plugin changes as it passes', (model) => {
       ],
     }
     for (const [when, [pipe, body, headers]] of Object.entries(broken)) {
-      it(`aborts a response ${when}, so that no client takes it for complete`, async () => {
+      it(`aborts a response ${when}, so that no client mistakes it for a complete one`, async () => {
         upstream.answer = says(body, headers)
         first = answers(pipe)
         const reply = await exchange(
@@ -175,7 +175,7 @@ forRoutesAndApis('a body that a plugin changes as it passes', (model) => {
       }
       first = answers(upper)
       const response = await fetch(`http://127.0.0.1:${gateway.port}/`)
-      // What the sockets take, and then no more: the same twice in a row.
+      // The sockets accept data until they are full, which shows as the same count twice in a row.
       let before = -1
       await until(async () => {
         const same = given === before
@@ -202,7 +202,7 @@ forRoutesAndApis('a body that a plugin changes as it passes', (model) => {
       await until(() => closed)
     })
 
-    it('buffers a transformed response for a plugin that needs it whole', async () => {
+    it('buffers a transformed response for a plugin that needs all of it', async () => {
       upstream.answer = says('hello')
       first = answers(upper)
       second = { headers: (response) => response.changeBody((body) => Buffer.from(`${body}!`)) }

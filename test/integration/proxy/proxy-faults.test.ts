@@ -1,5 +1,6 @@
-// What rows, plugins and clients do wrong costs their own request. An exception that leaves an event handler,
-// or a rejection that nobody hears, would end the worker; mocha fails the test in which either happens.
+// An error in a row, a plugin or a client must fail only its own request. An exception that escapes an event
+// handler, or an unhandled rejection, would terminate the worker. Mocha fails the test in which either
+// happens.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
 import { definePlugin, type Phases } from '../../../src/plugins/api/plugin.ts'
@@ -13,7 +14,7 @@ import type { RawRequest, RawResponse } from '../../support/proxy/raw-http.ts'
 forEachProtocolAndModel('faults of one request', (way, model) => {
   let upstream: Upstream
   let gateway: TestGateway
-  /** Of the plugin `odd`: a test sets the phases that it is about. */
+  /** The phases of the plugin `odd`. Each test sets those that it needs. */
   let phases: Phases
 
   beforeEach(async () => {
@@ -31,7 +32,7 @@ forEachProtocolAndModel('faults of one request', (way, model) => {
     gateway = await new TestGateway({ lane: way.lane, plugins: [odd] }).start()
   })
 
-  // Stops only when each request was told to be through.
+  // The gateway stops only after each request has been reported as finished.
   afterEach(async () => {
     await gateway.stop()
     await upstream.stop()
@@ -93,7 +94,7 @@ forEachProtocolAndModel('faults of one request', (way, model) => {
       })
     })
 
-  /** All that follows is asked for twice: what one request broke must not be missing for the next. */
+  /** Sends each of the following requests twice, since one request must not break anything for the next. */
   async function twice(plugged = forward()): Promise<RawResponse[]> {
     plugged.addPlugin('odd')
     return [await ask('/'), await ask('/')]

@@ -1,4 +1,4 @@
-// Real sockets at both ends, a scripted catalog in the middle.
+// Real sockets at both ends, and a fake catalog in the middle.
 import http from 'node:http'
 import { createServer } from 'node:net'
 import { expect } from 'chai'
@@ -35,13 +35,13 @@ forEachProtocolAndModel('proxy', (way, model) => {
     await upstream.stop()
   })
 
-  /** Another gateway in place of the usual one. */
+  /** Replaces the default gateway with another one. */
   async function restart(options: TestGatewayOptions): Promise<void> {
     await gateway.stop()
     gateway = await new TestGateway({ lane: way.lane, ...options }).start()
   }
 
-  /** A route or an API for the host `test`, so that every path is its own; with the recorder. */
+  /** Adds a route or an API that matches every path of the host `test`, with the recorder plugin. */
   function forward(forwarding: Partial<Forwarding> = {}): Subject {
     const subject = model.forward(gateway, { host: 'test', url: upstream.url, ...forwarding })
     subject.addPlugin('recorder')
@@ -74,7 +74,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
         expect(Object.keys(answered.headers).filter((name) => /troop|forwarded/.test(name))).deep.equal([])
       })
 
-    it('matches Host, ignoring port and surrounding blanks [contract 94, 95, 97]', async () => {
+    it('matches Host, ignoring port and surrounding spaces [contract 94, 95, 97]', async () => {
       model.forward(gateway, { host: 'mockbin.com', url: upstream.url })
       const reply = await ask('/get', { headers: ['Host', '  MockBin.com:8000 '] })
       expect(seen(reply).headers).include({ 'x-forwarded-host': model.isApi ? 'MockBin.com' : 'mockbin.com' })
@@ -134,7 +134,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
 
     // Routes resolve dot segments themselves, so these paths are not ambiguous for them.
     if (model.isApi)
-      it('refuses a path that the upstream could resolve into another API', async () => {
+      it('rejects a path that the upstream could resolve into another API', async () => {
         const own = (path: string, more: Partial<Forwarding> = {}) =>
           model.forward(gateway, { path, url: upstream.url, ...more })
         own('/public')
@@ -348,7 +348,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
             }
             if (written >= total) response.end()
           }
-          // Standing still is seen by what was written no longer growing.
+          // The pause shows when the number of written bytes stops growing.
           let before = -1
           const look = setInterval(() => {
             if (written === before) {
@@ -481,7 +481,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       }
     })
 
-    it('delivers an early response to a refused upload, and keeps the connection @slow', async () => {
+    it('delivers an early response to a rejected upload, and keeps the connection @slow', async () => {
       forward().addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       const agent = new http.Agent({ keepAlive: true, maxSockets: 1 })
       const body = Buffer.alloc(5 * 1024 * 1024)
@@ -557,7 +557,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       forward()
       let kill = true
       upstream.answer = (request, response) => {
-        // The second request on the connection meets its end: as if it had been closed just before.
+        // The connection closes at its second request, as if it had been closed just before.
         if (request.url === '/second' && kill) {
           kill = false
           request.socket.destroy()
@@ -566,7 +566,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       await ask('/first')
       expect(await ask('/second')).include({ status: 200, body: 'fine' })
       kill = true
-      // What is not known to be harmless is not sent twice.
+      // A request that is not known to be safe is not sent twice.
       expect((await ask('/second', { method: 'POST' })).status).equal(502)
     })
 
@@ -628,7 +628,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       expect((await ask('/')).status).equal(model.isApi ? 502 : 503)
     })
 
-    it('responds with 502 if the response is not HTTP or switches protocols unasked', async () => {
+    it('responds with 502 if the response is not HTTP or switches protocols without a request for that', async () => {
       let bytes = 'SSH-2.0-OpenSSH\r\n'
       const server = createServer((socket) =>
         socket.on('error', () => {}).once('data', () => socket.end(bytes)),
@@ -702,7 +702,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       phases: { headers: (response) => response.headers.set('X-Stamped', 'yes') },
     })
 
-    it('runs the headers and log phases for every request, also for refused and failed ones', async () => {
+    it('runs the headers and log phases for every request, also for rejected and failed ones', async () => {
       await restart({ plugins: [stamping] })
       const subject = forward({ url: 'http://127.0.0.1:1' })
       subject.addPlugin('stamping')
@@ -890,7 +890,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       const { consumer: bob, key } = model.addKeyHolder(gateway, 'bob', 'hush')
       await ask('/?apikey=hush&x=1')
       await ask('/', { headers: ['Host', 'test', 'apikey', 'hush'] })
-      // Not known whether it is right: hidden all the same.
+      // The credential is hidden even though its validity is unknown.
       gateway.catalog.onLookup = (key) => {
         if (key.startsWith(model.tableOf('keyauth_credentials')))
           throw Object.assign(new Error(), { code: 'unknown' })
@@ -1079,7 +1079,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       const get = (path: string, more = '') => `GET ${path} HTTP/1.1\r\nHost: test\r\n${more}\r\n`
       const reply = await exchange(gateway.port, get('/1') + get('/2') + get('/3', 'Connection: close\r\n'))
       expect([...reply.matchAll(/"url":"(\/\d)"/g)].map(([, url]) => url)).deep.equal(['/1', '/2', '/3'])
-      // RFC 9112, 9.3.2: what is not safe may not overtake.
+      // RFC 9112, 9.3.2: unsafe requests must not be processed in parallel.
       const arrived: string[] = []
       upstream.answer = ({ url }, response) => {
         arrived.push(url as string)
@@ -1096,8 +1096,8 @@ forEachProtocolAndModel('proxy', (way, model) => {
       socket.on('error', failed.reject)
       socket.pause()
       socket.write('POST / HTTP/1.1\r\nHost: test\r\nConnection: close\r\nContent-Length: 12000000\r\n\r\n')
-      // More than the system keeps for a connection: a gateway that had closed it would have to refuse some
-      // of this.
+      // More than the socket buffers hold, so a gateway that had closed the connection would reject some of
+      // it.
       const sent = new Promise<void>((resolve) => socket.write(Buffer.alloc(12_000_000), () => resolve()))
       await Promise.race([sent, failed.promise])
       let reply = ''
@@ -1128,7 +1128,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       })
     }
 
-    it('counts no refused request if a client disconnects after an early response', async () => {
+    it('counts no rejected request if a client disconnects after an early response', async () => {
       forward().addPlugin('request-size-limiting', { allowed_payload_size: 1 })
       for (const framing of [
         'Content-Length: 3000000\r\n\r\n',
@@ -1147,7 +1147,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       expect(gateway.lines).deep.equal([])
     })
 
-    it('closes the connection after a refused request with Expect: 100-continue', async () => {
+    it('closes the connection after a rejected request with Expect: 100-continue', async () => {
       const subject = forward()
       const head = 'POST / HTTP/1.1\r\nHost: test\r\nContent-Length: 2\r\nExpect: 100-continue\r\n'
       const socket = await connect(gateway.port)
@@ -1159,7 +1159,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       for await (const chunk of socket) rest += String(chunk)
       expect(rest).include('"body":"ok"').not.include('"expect"')
       subject.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
-      // The connection is closed by the gateway: what would follow could be body or request.
+      // The gateway closes the connection, since the following bytes could be either a body or a request.
       expect(await exchange(gateway.port, `${head}\r\n`))
         .match(/^HTTP\/1\.1 401 /)
         .match(/Connection: close/)
@@ -1179,7 +1179,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       expect(upstream.requests).equal(0)
     })
 
-    it('refuses conflicting framing, a bare CR and folded headers, without a request to the upstream', async () => {
+    it('rejects conflicting framing, a bare CR and folded headers, without a request to the upstream', async () => {
       forward()
       const post = (headers: string, body: string) =>
         `POST / HTTP/1.1\r\nHost: test\r\n${headers}\r\n\r\n${body}`
@@ -1262,7 +1262,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
   })
 })
 
-/** An answer with three heads on the way to it. */
+/** A response that is preceded by three informational heads. */
 const informative: Upstream['answer'] = (request, response) => {
   request.socket.write('HTTP/1.1 100 Continue\r\n\r\n')
   response.writeEarlyHints({ link: ['</a.css>; rel=preload', '</b.js>; rel=preload'] })

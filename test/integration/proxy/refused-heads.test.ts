@@ -3,7 +3,7 @@ import { LuaGateway } from '../../support/plugins/lua-gateway.ts'
 import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
 
-describe('global plugins and refused heads', () => {
+describe('global plugins and rejected request heads', () => {
   let lua: LuaGateway
   before(async () => {
     lua = await LuaGateway.start()
@@ -24,7 +24,7 @@ describe('global plugins and refused heads', () => {
     ['two hosts', 400, '/', ['Host', 'other'], 'GET'],
     ['TRACE', 405, '/', [], 'TRACE'],
   ] as const)
-    it(`runs the phases of response and log, and no others, for ${fault}`, async () => {
+    it(`runs the response and log phases, and no others, for ${fault}`, async () => {
       const send = [target, [...headers, 'Origin', origin], { method }] as const
       const response = await lua.send(...send)
       expect(response.status).equal(status)
@@ -42,20 +42,20 @@ describe('global plugins and refused heads', () => {
     })
   })
 
-  it('answers the request before a refused one, and not the request after it', async () => {
+  it('responds to the request before a rejected one, and not to the request after it', async () => {
     const requests = ['/', long, '/'].map((target) => `GET ${target} HTTP/1.1\r\nHost: test\r\n\r\n`)
     const text = await exchange(lua.gateway.port, requests.join(''))
     expect(text.match(/(?<=HTTP\/1.1 )\d+/g)).deep.equal(['200', '414'])
   })
 
-  it('runs them over HTTP/2', async () => {
+  it('runs those phases over HTTP/2', async () => {
     const session = await connectHttp2(lua.gateway.port, null)
     const { status, headers } = await requestHttp2(session, { ':path': long, origin })
     session.destroy()
     expect([status, headers['access-control-allow-origin']]).deep.equal([414, origin])
   })
 
-  it('takes no request from the body of a refused head, even if a plugin makes the refusal a success', async () => {
+  it('parses no request from the body of a rejected head, even if a plugin turns the rejection into a success', async () => {
     await lua.add(
       'post-function',
       { header_filter: ['ngx.status = 200 ngx.header.connection = "keep-alive"'] },

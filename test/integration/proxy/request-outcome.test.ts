@@ -93,7 +93,7 @@ describe('the outcome of a request', () => {
     })
   }
 
-  it('follows the code of a call by grpc-web', async () => {
+  it('follows the gRPC status code of a grpc-web call', async () => {
     gateway.add('plugins', { name: 'grpc-web', enabled: true, config: { allow_origin_header: '*' } })
     expect(await outcomesOf(code(14), true, { 'content-type': 'application/grpc-web' })).deep.equal([503])
   })

@@ -166,7 +166,7 @@ describe('stored certificates', () => {
     })
   })
 
-  it('warns of a certificate or an authority that TLS refuses, with the reason', () => {
+  it('warns of a certificate or a CA that TLS rejects, with the reason', () => {
     const warnings = findWarnings(
       certificates.fields,
       { ...ecdsa, cert_alt: weak.cert, key_alt: weak.key },
@@ -180,7 +180,7 @@ describe('stored certificates', () => {
     expect(findWarnings(caCertificates.fields, { cert: rsa.cert }, Date.now())).deep.equal([])
   })
 
-  it('logs the server name and the certificate if TLS refuses it', async () => {
+  it('logs the server name and the certificate if TLS rejects it', async () => {
     const id = serve(weak)
     expect(await nameFor({}).catch(() => 'failed')).equal('failed')
     const line = () => gateway.lines.find(({ sentence }) => sentence === 'a TLS handshake failed')
@@ -249,7 +249,7 @@ describe('stored certificates', () => {
       expect(await statusOf('00000000-0000-4000-8000-999999999999')).equal(503)
     })
 
-    it('trusts no certificate if the authorities are missing or malformed', async () => {
+    it('trusts no certificate if the CAs are missing or malformed', async () => {
       const statusOf = (id: unknown) => statusWith({ ca_certificates: [id as string] })
       expect(await statusOf(gateway.add('ca_certificates', { cert: certificate }).id)).equal(200)
       expect(await statusOf(gateway.add('ca_certificates', { cert: 'none' }).id)).equal(502)

@@ -24,7 +24,7 @@ describe('the charset of a response', () => {
     return (await ask(gateway.port, '/', { headers: ['Host', 'test'] })).headers['content-type']
   }
 
-  it('is UTF-8 for texts of a service that name none', async () => {
+  it("is UTF-8 for a service's text responses that specify no charset", async () => {
     new ModelSetup(route, gateway, upstream)
     for (const type of ['text/plain', 'TEXT/Html', 'text/xml', 'application/javascript'])
       expect(await typeOf(type)).equal(`${type}; charset=UTF-8`)

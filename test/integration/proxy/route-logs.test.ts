@@ -133,7 +133,7 @@ describe('log plugins for routes', () => {
       })
     })
 
-    it('sends lists of records with a batch size, and what waits for a full one when the node stops', async () => {
+    it('sends batches of records with a batch size, and an incomplete batch when the node stops', async () => {
       const queue = { max_batch_size: 2, max_coalescing_delay: 3600 }
       await setup.add('http-log', { http_endpoint: receiver.url, queue })
       for (const path of ['/1', '/2', '/3']) await call(path)
@@ -142,7 +142,7 @@ describe('log plugins for routes', () => {
       expect(bodies.map((body) => (body as JsonObject[]).length)).deep.equal([2, 1])
     })
 
-    it('takes the former names of batch size and delay, unless they have their former defaults', async () => {
+    it('accepts the previous field names for batch size and delay, unless they have their previous defaults', async () => {
       const row = await setup.add('http-log', {
         http_endpoint: receiver.url,
         queue_size: 1,
@@ -157,7 +157,7 @@ describe('log plugins for routes', () => {
       expect(bodies.map((body) => Array.isArray(body))).deep.equal([false, true])
     })
 
-    it('sends records at the same time with concurrency_limit -1', async () => {
+    it('sends records concurrently with concurrency_limit -1', async () => {
       // The receiver responds to the first one only.
       answer((response) => void (bodies.length === 1 && response.end()))
       await setup.add('http-log', { http_endpoint: receiver.url, queue: { concurrency_limit: -1 } })
@@ -167,7 +167,7 @@ describe('log plugins for routes', () => {
       await eventually(() => expect(bodies.length).equal(4))
     })
 
-    it('repeats what the receiver refuses, in order', async () => {
+    it('retries the records that the receiver rejects, in order', async () => {
       answer((response) => void response.writeHead(bodies.length < 4 ? 503 : 200).end())
       await setup.add('http-log', { http_endpoint: receiver.url })
       await call('/1')
@@ -177,7 +177,7 @@ describe('log plugins for routes', () => {
       expect(paths).deep.equal(['/1', '/1', '/1', '/1', '/2'])
     })
 
-    it('refuses what no request could be sent with', async () => {
+    it('rejects a configuration with which no request could be sent', async () => {
       const http_endpoint = 'http://logs.test/'
       expect(await errorOf('http-log', { http_endpoint: 'logs.test/in' })).include('http:// or https://')
       expect(await errorOf('http-log', { http_endpoint, headers: { 'content-type': 'x' } })).include(
@@ -220,7 +220,7 @@ describe('log plugins for routes', () => {
       expect(JSON.parse(text)).include({ client_ip: '127.0.0.1' })
     })
 
-    it('encrypts with tls, names the server, and does not verify its certificate', async () => {
+    it('encrypts with tls, sends the server name, and does not verify its certificate', async () => {
       const names: string[] = []
       const tls = createTlsServer({
         key: certificateKey,
@@ -347,7 +347,7 @@ describe('log plugins for routes', () => {
       expect(new Set(lines())).deep.equal(new Set(['kong.service.127_0_0_1.request.count:1|c|@0.5']))
     })
 
-    it('statsd counts requests that match no route, if it is for all requests', async () => {
+    it('statsd counts requests that match no route, if it is global', async () => {
       const metrics = [{ name: 'status_count', stat_type: 'counter', sample_rate: 1 }]
       const config = await route.complete('statsd', { ...to, metrics })
       setup.put('plugins', { name: 'statsd', enabled: true, config })
@@ -397,7 +397,7 @@ describe('log plugins for routes', () => {
       expect(lines().join()).include('kong.kong_latency').not.include('upstream_latency')
     })
 
-    it('refuses hosts that have a port', async () => {
+    it('rejects hosts that have a port', async () => {
       for (const plugin of ['udp-log', 'statsd', 'datadog', 'loggly'])
         expect(await errorOf(plugin, { host: 'logs.test:514', port: 514, key: 'k' })).include(
           'specify the port in the port field',
@@ -417,7 +417,7 @@ describe('log plugins for routes', () => {
       await rm(directory, { recursive: true, force: true })
     })
 
-    /** Stands in for the program of that name, so that nothing reaches the syslog of this machine. */
+    /** A fake of the program of that name, so that nothing reaches the syslog of this machine. */
     async function installLogger(script: string): Promise<void> {
       const program = join(directory, 'logger')
       await writeFile(program, `#!/bin/sh\n${script}\n`)
@@ -426,7 +426,7 @@ describe('log plugins for routes', () => {
     }
     const written = () => readFile(join(directory, 'messages'), 'utf8').catch(() => '')
 
-    it('gives the program logger a line for each request, with facility and severity', async () => {
+    it('gives the logger program a line for each request, with facility and severity', async () => {
       await installLogger(`exec /bin/cat >> '${directory}/messages'`)
       await setup.add('syslog', { facility: 'local1', client_errors_severity: 'warning' })
       await call()

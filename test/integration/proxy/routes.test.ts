@@ -130,7 +130,7 @@ describe('requests through routes and services', () => {
     expect(response.headers['x-kong-proxy-latency']).match(/^\d+$/)
   })
 
-  describe('with settings of its own', () => {
+  describe('with custom settings', () => {
     let own: TestGateway
     afterEach(() => own.stop())
 
@@ -150,13 +150,13 @@ describe('requests through routes and services', () => {
       expect(await ownNames('/none')).deep.equal(['x-kong-response-latency'])
     })
 
-    it('tells services the public port of the listener @slow', async () => {
-      // The port of the listener is not known before the start, so every port has a map.
+    it('sends services the public port of the listener @slow', async () => {
+      // The port of the listener is not known before the start, so every port has an entry in the port map.
       await start({ headers: { portMaps: Array.from({ length: 65_535 }, (_, i) => `80:${i + 1}`) } })
       expect(JSON.parse((await ask(own.port, '/r')).body).headers).include({ 'x-forwarded-port': '80' })
     })
 
-    it('refuses a body above the limit, with and without a length', async () => {
+    it('rejects a body above the limit, with and without a length', async () => {
       await start({ bodyBytesMax: 4 })
       const statuses: number[] = []
       for (const body of ['1234', '12345', ['12', '34'], ['123', '45']])
@@ -164,7 +164,7 @@ describe('requests through routes and services', () => {
       expect(statuses).deep.equal([200, 413, 200, 413])
     })
 
-    it('refuses a version of TLS below the minimum', async () => {
+    it('rejects a version of TLS below the minimum', async () => {
       await start({ tls: { policy: { minVersion: 'TLSv1.3' } } })
       const error = await connectTls(own.tlsPort, { maxVersion: 'TLSv1.2' }).catch((error) => error)
       expect(error).property('code', 'ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION')
@@ -172,7 +172,7 @@ describe('requests through routes and services', () => {
     })
   })
 
-  it('tells services of clients that take trailers, and drops names that could be read as others', async () => {
+  it('informs services that a client accepts trailers, and drops header names that could be mistaken for others', async () => {
     gateway.add('routes', { paths: ['/'], service: service.id as string })
     const sentWith = async (...headers: string[]) => JSON.parse((await get('/', headers)).body).headers
     expect(await sentWith('TE', 'gzip, trailers', 'Connection', 'TE')).include({ te: 'trailers' })
@@ -193,7 +193,7 @@ describe('requests through routes and services', () => {
     expect(await sentTo('/stream')).nested.include({ 'headers.transfer-encoding': 'chunked' })
   })
 
-  it('passes on what a trusted proxy says of the client', async () => {
+  it("passes on a trusted proxy's forwarding headers", async () => {
     const behind = await new TestGateway({ trustedIps: ['127.0.0.1'] }).start()
     behind.catalog.put('gateway_services', service)
     behind.add('routes', { paths: ['/'], protocols: ['https'], service: service.id as string })
@@ -286,7 +286,7 @@ describe('requests through routes and services', () => {
     expect((await shown('/%zz'))[0]).equal(400)
   })
 
-  it('answers invalid requests in the words of the model that has routes', async () => {
+  it("responds to invalid requests with Kong 3's error messages if there are routes", async () => {
     const invalid = 'GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n'
     expect(await exchange(gateway.port, invalid)).match(/exactly one Host/)
     gateway.add('routes', { paths: ['/a'] })
@@ -305,7 +305,7 @@ describe('requests through routes and services', () => {
     }
   })
 
-  it('responds with 502 to a service that is down, in the type of the request', async () => {
+  it('responds with 502 to a service that is down, in the content type of the request', async () => {
     const down = gateway.add('services', { host: '127.0.0.1', port: 1 })
     gateway.add('routes', { paths: ['/'], service: down.id as string })
     const { status, headers, body } = await get('/')
@@ -321,7 +321,7 @@ describe('requests through routes and services', () => {
     expect(xml.body).match(/<message>An invalid response/)
   })
 
-  it('trusts the authorities that the service names', async () => {
+  it('trusts the CAs that the service specifies', async () => {
     const server = https.createServer({ cert: chain, key: chainKey }, (_, response) => response.end())
     await once(server.listen(0, '127.0.0.1'), 'listening')
     const { port } = server.address() as AddressInfo
@@ -339,7 +339,7 @@ describe('requests through routes and services', () => {
     server.close()
   })
 
-  it('presents certificates that the environment has, and its own in place of unknown ones', async () => {
+  it('presents certificates from environment variables, and its default certificate in place of unknown ones', async () => {
     const { id } = gateway.add('certificates', {
       cert: '{vault://safe/test-pair/cert}',
       key: '{vault://safe/test-pair/key}',
@@ -364,7 +364,7 @@ describe('requests through routes and services', () => {
     }
   })
 
-  it('gives plugins the values that the environment has for their references, and logs missing ones', async () => {
+  it('gives plugins the values of their vault references from the environment, and logs missing ones', async () => {
     const { id } = gateway.add('routes', { paths: ['/'], service: service.id as string })
     const headers = { A: '{vault://safe/test-a}', B: '{vault://env/troop-missing}' }
     const plugin = gateway.add('plugins', {
@@ -398,7 +398,7 @@ describe('requests through routes and services', () => {
     }
   })
 
-  it('refuses or redirects what a route takes by HTTPS only', async () => {
+  it('rejects or redirects plain HTTP requests to an HTTPS-only route', async () => {
     const secure = { protocols: ['https'], service: service.id as string }
     gateway.add('routes', { paths: ['/a'], ...secure })
     gateway.add('routes', { paths: ['/b'], https_redirect_status_code: 308, ...secure })
@@ -414,7 +414,7 @@ describe('requests through routes and services', () => {
     ])
   })
 
-  it('responds before it closes the connection of a client that asks for that', async () => {
+  it('responds before it closes the connection of a client that sends Connection: close', async () => {
     gateway.add('routes', { paths: ['/grpc'], protocols: ['grpc'] })
     // Only the first request stays with Troop's own parser.
     for (const more of ['', 'Expect: 100-continue\r\n']) {
@@ -425,7 +425,7 @@ describe('requests through routes and services', () => {
     }
   })
 
-  it('leaves a request to an API unless the route is more exact', async () => {
+  it('leaves a request to an API unless the route is more specific', async () => {
     gateway.addApi({ request_path: '/a', upstream_url: `${upstream.url}/api` })
     const urlOf = async (target: string) => JSON.parse((await get(target)).body).url
     expect((await get('/none')).body).equal(
@@ -443,7 +443,7 @@ describe('requests through routes and services', () => {
     expect(await urlOf('/a/1')).equal('/s/a/1')
   })
 
-  it('refuses a path that another route takes once it is decoded', async () => {
+  it('rejects a path that another route matches once it is decoded', async () => {
     const route = { service: service.id as string, strip_path: false }
     gateway.add('routes', { ...route, paths: ['/open'] })
     expect((await get('/open/a%2Fb')).status).equal(200)
@@ -459,14 +459,14 @@ describe('requests through routes and services', () => {
       expect((await get(path)).status, path).equal(400)
   })
 
-  it('refuses a path that leaves the path of the service once it is decoded', async () => {
+  it('rejects a path that escapes the path of the service once it is decoded', async () => {
     gateway.add('routes', { service: service.id as string, paths: ['/open'] })
     expect((await get('/open/a/..%2Fb')).status).equal(200)
     for (const path of ['/open/..%2Fb', '/open/a%2F..%5C..%2Fs2', '/open%2F..%2Fb'])
       expect((await get(path)).status, path).equal(400)
   })
 
-  it('drops headers that servers could take for those of the gateway', async () => {
+  it("drops headers that servers could mistake for the gateway's own", async () => {
     gateway.add('routes', { paths: ['/r'], service: service.id as string })
     const names = ['X-Forwarded-Host', 'X-Forwarded-Path', 'X-Forwarded-Prefix', 'X-Kong-Request-Id']
     const sent = names.flatMap((name) => [name.replaceAll('-', '_'), 'mine'])

@@ -1,4 +1,4 @@
-// A service repeats the query that it has received, in which request-transformer has put a vault's value.
+// A service echoes the query that it has received, in which request-transformer has put a vault's value.
 import { expect } from 'chai'
 import { LuaGateway } from '../../support/plugins/lua-gateway.ts'
 

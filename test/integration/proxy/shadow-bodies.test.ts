@@ -1,4 +1,5 @@
-// The copies of bodies that validators get in a shadow run, with requests on real sockets.
+// The copies of bodies that validators get in a shadow run (which evaluates live requests against a planned
+// configuration), with requests on real sockets.
 import { Agent } from 'node:http'
 import { expect } from 'chai'
 import type { Row } from '../../../src/base/json.ts'
@@ -59,7 +60,7 @@ const limit = definePlugin({
 
 describe('the bodies of a shadow run', () => {
   const clock = new ManualClock()
-  /** The run takes its next turn when this promise resolves. */
+  /** The run continues when this promise resolves. */
   let turn = Promise.resolve()
   let lastPauseMs = 0
   clock.sleep = (delayMs) => {
@@ -173,7 +174,7 @@ describe('the bodies of a shadow run', () => {
       await expectCopied('{}')
     })
 
-    it('does not ask for a body that the real request does not need', async () => {
+    it('does not request a body that the real request does not need', async () => {
       addPlugin('limit')
       await shadow()
       const pending = start({ isOpen: true }, 'Expect', '100-continue', 'Content-Length', '2')
@@ -189,7 +190,7 @@ describe('the bodies of a shadow run', () => {
       expect([(await findings()).unknown, copies]).to.deep.equal([['reader'], ['{}']])
     })
 
-    it('skips large bodies without calling the validator unjudged', async () => {
+    it('skips large bodies without reporting the validator as not evaluated', async () => {
       await shadow()
       const body = textOf(65_540)
       for (const framed of [body, [body]]) {
@@ -238,7 +239,7 @@ describe('the bodies of a shadow run', () => {
       expect(JSON.parse((await readFullResponse(pending)).body).body).to.equal('"bad"')
     })
 
-    it('takes no part of a body for the whole after an early response', async () => {
+    it('does not mistake part of a body for the whole after an early response', async () => {
       addPlugin('limit')
       await shadow()
       const agent = new Agent({ keepAlive: true, maxSockets: 1 })
@@ -282,7 +283,7 @@ describe('the bodies of a shadow run', () => {
       expect(validated?.map(({ operation }) => operation)).to.deep.equal(['GET /payments'])
     })
 
-    it('reports only the requests whose fate a changed validator changes', async () => {
+    it('reports only the requests whose outcome a changed validator changes', async () => {
       await shadow({ id: addPlugin('validator', { word: 'old' }).id ?? null })
       const kinds = []
       for (const body of ['"old bad"', '"good"', '"bad"', '"old"']) {
@@ -323,7 +324,7 @@ describe('the bodies of a shadow run', () => {
       expect(lastPauseMs).to.be.within(1, 2000)
     })
 
-    it('finds a tenth although each invalid request is the first after a turn', async () => {
+    it('finds that 10% of requests are invalid although each invalid one is the first after a comparison round', async () => {
       addPlugin('limit')
       await shadow()
       const good = `${headOf('Content-Length: 6')}"good"`

@@ -75,19 +75,19 @@ forEachProtocol('a slow download @slow', (way) => {
       expect(trailers()).include({ 'x-sum': '1' })
     })
 
-  /** Returns the bytes before the break. */
+  /** Returns the bytes that arrived before the response was aborted. */
   async function readToBreak(body: Readable): Promise<Buffer> {
     const chunks: Buffer[] = []
     await new Promise((resolve) => body.on('data', (chunk) => chunks.push(chunk)).on('error', resolve))
     return Buffer.concat(chunks)
   }
 
-  it('delivers all that came before a break, and then the break', async () => {
+  it('delivers everything that arrived before the service aborted, and then aborts too', async () => {
     forward()
     expect((await readToBreak((await stored('/breaks')).body)).length).equal(content.length)
   })
 
-  it('is compressed only as far as the client reads, and up to a break', async () => {
+  it('is compressed only as far as the client reads, and up to an abort', async () => {
     forward().addPlugin('compression', await routeModel.complete('compression', {}))
     const zeros = Buffer.alloc(content.length)
     content = Buffer.concat([content, zeros, content.subarray(0, 500_000)])
@@ -98,14 +98,14 @@ forEachProtocol('a slow download @slow', (way) => {
     expect(storedBytes).above(zeros.length + 1_000_000)
   })
 
-  it('is completed by a drain', async () => {
+  it('is completed during a drain', async () => {
     forward()
     const { body } = await stored()
     const [, received] = await Promise.all([way.inbound(gateway).drain(), buffer(body)])
     expect(content.equals(received)).equal(true)
   })
 
-  it('frees its room when the client leaves', async () => {
+  it('frees its buffer space when the client disconnects', async () => {
     forward()
     const { body, abandon } = await stored()
     body.on('error', () => {})
@@ -121,7 +121,7 @@ forEachProtocol('a slow download @slow', (way) => {
     expect([content.equals(await buffer(body)), count('bodiesRefused')]).deep.equal([true, 0])
   })
 
-  it('breaks off if the disk does not give it back', async () => {
+  it('is aborted if it cannot be read back from disk', async () => {
     forward()
     const { body } = await stored()
     file.read = failure('EIO')
@@ -129,7 +129,7 @@ forEachProtocol('a slow download @slow', (way) => {
   })
 
   for (const [reason, path] of Object.entries({ 'its route': '/', 'X-Accel-Buffering': '/no' }))
-    it(`is not stored if ${reason} says so`, async () => {
+    it(`is not buffered if ${reason} forbids it`, async () => {
       forward(path === '/')
       const { body } = await way.begin(gateway, path).answer
       // While another client takes its whole response, the gateway has the time to read the first one.

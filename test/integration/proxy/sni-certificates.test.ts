@@ -1,4 +1,4 @@
-// Certificates of the TLS listener as files: those that are named, and those that the node makes.
+// Certificates of the TLS listener as files: the configured ones, and those that the node generates.
 
 import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
@@ -49,11 +49,11 @@ describe('certificates of the TLS listener', () => {
       key: { setting: 'ssl_key_path', path: keyPath },
     })
 
-  describe('certificates that settings have as text', () => {
+  describe('certificates that are given inline in the settings', () => {
     const configOf = async (env: Record<string, string>) =>
       (await loadConfig({ path: await file('troop.yml', ''), env })).config
 
-    it('are served, also beside a file', async () => {
+    it('are served, also together with a file', async () => {
       const config = await configOf({
         TROOP_SSL_CERT_PATH: await file('c.pem', certificate),
         TROOP_SSL_KEY_TEXT: certificateKey,
@@ -62,14 +62,14 @@ describe('certificates of the TLS listener', () => {
       expect(pair).to.deep.equal({ certificate, key: certificateKey })
     })
 
-    it('are refused with an error that holds no part of the key', async () => {
+    it('are rejected with an error that contains no part of the key', async () => {
       const config = await configOf({ TROOP_SSL_CERT_TEXT: certificate, TROOP_SSL_KEY_TEXT: 'hunter2' })
       const error = await loadPair('ssl', config, workingDirAt(dir), surroundings()).catch((error) => error)
       expect(error.message).to.equal('ssl_key_text: <text> contains no PEM private key')
       expect(JSON.stringify(error)).not.to.include('hunter2')
     })
 
-    it('are refused beside a path for the same part', async () => {
+    it('are rejected if a path is also set for the same part', async () => {
       const env = { TROOP_SSL_CERT_TEXT: certificate, TROOP_SSL_KEY_TEXT: certificateKey }
       const error = await configOf({ ...env, TROOP_SSL_CERT_PATH: await file('c.pem', certificate) }).catch(
         (error) => error,
@@ -117,7 +117,7 @@ describe('certificates of the TLS listener', () => {
       ],
     }
     for (const [what, [certificate, key, message]] of Object.entries(faults)) {
-      it(`refuses ${what} with setting, file and reason`, async () => {
+      it(`rejects ${what} with setting, file and reason`, async () => {
         const refused = loadFiles(await file('c.pem', certificate), await file('k.pem', key))
         const error = await refused.catch((thrown) => thrown)
         expect(error).to.include({ code: 'certificate-unusable' })
@@ -125,7 +125,7 @@ describe('certificates of the TLS listener', () => {
       })
     }
 
-    it("refuses a certificate file that it can't read", async () => {
+    it("rejects a certificate file that it can't read", async () => {
       const refused = loadFiles(join(dir, 'c.pem'), join(dir, 'k.pem'))
       const error = await refused.catch((thrown) => thrown)
       expect(error.message).to.equal(`ssl_cert_path: ${dir}/c.pem cannot be read`)
@@ -175,7 +175,7 @@ describe('certificates of the TLS listener', () => {
       expect(new X509Certificate(third.certificate).validFromDate.getTime()).to.equal(clock.now() - dayMs)
     })
 
-    it('refuses corrupt files of the generated certificate, with the remedy', async () => {
+    it('rejects corrupt files of the generated certificate, with the fix', async () => {
       await own()
       await writeFile(join(dir, 'ssl', 'troop-default.crt'), 'hello')
       const error = await own().catch((thrown) => thrown)
@@ -212,7 +212,7 @@ describe('certificates of the TLS listener', () => {
     ])
   })
 
-  it('names the setting of a malformed authority file', async () => {
+  it('reports the setting of a malformed CA file', async () => {
     const setting = 'proxy.upstream_certificate_authority'
     expect(await readAuthorities({ setting, path: await file('ca.pem', certificate) })).to.equal(certificate)
     const path = await file('not.pem', 'hello')

@@ -68,7 +68,7 @@ forEachProtocol('stalled transfers', (way) => {
   }
 
   for (const hasPlugin of [false, true])
-    it(`refuses the longest stalled upload once memory is short${hasPlugin ? ', in a plugin' : ''}`, async () => {
+    it(`rejects the longest stalled upload once memory is low${hasPlugin ? ', in a plugin' : ''}`, async () => {
       const subject = forward()
       if (hasPlugin) subject.addPlugin('reads')
       memory.enter('high')
@@ -94,7 +94,7 @@ forEachProtocol('stalled transfers', (way) => {
     expect(await Promise.all(uploads.map(complete))).deep.equal([200, 200])
   })
 
-  it('spares uploads that move', async () => {
+  it('spares uploads that make progress', async () => {
     forward()
     const uploads = [await begin(), await begin()]
     for (let round = 0; round < 3; round++) {
@@ -104,7 +104,7 @@ forEachProtocol('stalled transfers', (way) => {
     expect(await Promise.all(uploads.map(complete))).deep.equal([200, 200])
   })
 
-  /** Each turn of the event loop moves the transfers on, until the buffers of the system are full. */
+  /** Each event loop iteration advances the transfers, until the socket buffers are full. */
   async function fillBuffers(): Promise<void> {
     for (let turn = 0; turn < 2000; turn++) await setImmediate()
   }
@@ -113,7 +113,7 @@ forEachProtocol('stalled transfers', (way) => {
     ['critical', stalledReaderSweeps],
     ['extreme', stalledSweeps],
   ] as const)
-    it(`ends an unread download under ${level} pressure, and spares an idle stream @slow`, async () => {
+    it(`aborts an unread download under ${level} pressure, and spares an idle stream @slow`, async () => {
       forward()
       const responses: ServerResponse[] = []
       upstream.answer = ({ url }, response) => {

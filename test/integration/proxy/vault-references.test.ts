@@ -1,4 +1,4 @@
-// A reference to a vault stands for a value or for nothing, and is never a secret itself.
+// A reference to a vault resolves to a value or to nothing, and is never a secret itself.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
@@ -95,7 +95,7 @@ describe('a stored reference to a vault', () => {
         ['has itself as its value', reference, reference],
         ['has a line end after it', `${reference}\n`, 'sesame'],
       ] as const) {
-        it(`lets nobody past ${plugin} if it ${what}`, async () => {
+        it(`lets no request pass ${plugin} if it ${what}`, async () => {
           if (value === undefined) delete process.env.TROOP_TEST_SHOP
           else process.env.TROOP_TEST_SHOP = value
           await addSecret(secret)
@@ -115,13 +115,13 @@ describe('a stored reference to a vault', () => {
       })
     }
 
-    it('is no API key', async () => {
+    it('is not accepted as an API key', async () => {
       await setup.add('key-auth')
       setup.addKey(bob, reference)
       expect(await statuses((apikey) => ({ apikey }))).deep.equal([refused, refused])
     })
 
-    it('is no password, although its hash is stored', async () => {
+    it('is not accepted as a password, although its hash is stored', async () => {
       await setup.add('basic-auth')
       const hashes = { new: cheapHash(reference), old: oldHash(reference, String(bob.id)) }
       for (const [username, password] of Object.entries(hashes)) {
@@ -131,20 +131,20 @@ describe('a stored reference to a vault', () => {
       }
     })
 
-    it('closes a plugin whose secret takes no reference', async () => {
+    it('makes a plugin reject all requests if its secret field supports no references', async () => {
       setup.configure('plain-guard', { word: reference })
       expect(await statuses((word) => ({ word }))).deep.equal([503, 503])
       setup.configure('plain-guard', { word: 'sesame' })
       expect(await statuses((word) => ({ word }))).deep.equal([200, 403])
     })
 
-    it('closes oauth2 as its provision key', async () => {
+    it('makes oauth2 reject all requests if it is the provision key', async () => {
       setup.configure('oauth2', { provision_key: reference, enable_implicit_grant: true })
       expect(await status({})).equal(503)
     })
 
     if (model.isApi) return
-    it('closes a plugin while its secret has no value', async () => {
+    it('makes a plugin reject all requests while its secret has no value', async () => {
       setup.configure('vault-guard', { word: reference })
       expect(await statuses((word) => ({ word }))).deep.equal([200, 403])
       process.env.TROOP_TEST_SHOP = ''
@@ -154,7 +154,7 @@ describe('a stored reference to a vault', () => {
       }
     })
 
-    it('does not close a limit that counts without its secret', async () => {
+    it('does not block requests at a rate limit that can count without its secret', async () => {
       const redis = { password: '{vault://env/troop-test-none}' }
       await setup.add('rate-limiting', { minute: 5, policy: 'local', fault_tolerant: false, redis })
       expect(await status({})).equal(200)
@@ -190,7 +190,7 @@ describe('a write of a reference to a vault', () => {
     }
   })
 
-  it('is refused with the name of the field for every other secret @slow', async () => {
+  it('is rejected with the name of the field for every other secret @slow', async () => {
     const { body: client } = await post('/consumers/bob/oauth2', { name: 'app' })
     const token = { credential: { id: client.id ?? null }, expires_in: 0 }
     const cases: [path: string, field: string, others: JsonObject][] = [
@@ -207,7 +207,7 @@ describe('a write of a reference to a vault', () => {
     }
   })
 
-  it('is refused for the secrets of plugins that take none', async () => {
+  it('is rejected for the secrets of plugins that support no references', async () => {
     for (const [name, field, others] of [
       ['oauth2', 'provision_key', { enable_implicit_grant: true }],
       ['plain-guard', 'word', {}],
@@ -217,7 +217,7 @@ describe('a write of a reference to a vault', () => {
     }
   })
 
-  it('is refused as a part of the secret of a guard', async () => {
+  it("is rejected as a part of a security plugin's secret", async () => {
     for (const [name, field] of [
       ['standard-webhooks', 'secret_v1'],
       ['session', 'secret'],
@@ -227,7 +227,7 @@ describe('a write of a reference to a vault', () => {
     }
   })
 
-  it('is refused for the credentials of APIs', () => {
+  it('is rejected for the credentials of APIs', () => {
     const secrets = kong08Plugins
       .flatMap(({ entities }) => entities)
       .flatMap(({ fields }) => Object.entries(fields).filter(([, { secret }]) => secret))
@@ -241,7 +241,7 @@ describe('a write of a reference to a vault', () => {
     }
   })
 
-  it('gets a warning in a field that is no secret and takes none', async () => {
+  it('gets a warning in a non-secret field that supports no references', async () => {
     const cases: [name: string, config: JsonObject, field: string][] = [
       ['request-transformer', { add: { body: [`key:${reference}`] } }, 'add.body[0]'],
       ['request-transformer', { add: { headers: [`X-Key:$("${reference}")`] } }, 'add.headers[0]'],
@@ -258,7 +258,7 @@ describe('a write of a reference to a vault', () => {
     }
   })
 
-  it('is refused in a file, with its line', async () => {
+  it('is rejected in a file, with its line', async () => {
     const text = `_format_version: "3.0"\nconsumers:\n- username: ann\n  keyauth_credentials:\n  - key: "${reference}"\n`
     const { body } = await post('/config/apply', { files: [{ name: 'kong.yml', text }] })
     expect(body.errors).length(1)

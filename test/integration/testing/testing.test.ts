@@ -1,4 +1,4 @@
-// The bench that plugins are tried on (troop/testing), as a plugin's own test uses it.
+// Tests the plugin test bench (troop/testing) as a plugin's own test uses it.
 import { X509Certificate } from 'node:crypto'
 import { connect } from 'node:tls'
 import { expect } from 'chai'
@@ -22,7 +22,7 @@ const badge = defineEntity({
 const doorman = definePlugin({
   name: 'doorman',
   priority: 900,
-  config: { closed_from: { type: 'number', default: 24, check: (hour) => hourFault(hour as number) } },
+  config: { closed_from: { type: 'number', default: 24, check: (hour) => validateHour(hour as number) } },
   entities: [badge],
   open: ({ clock, writer, counters, logger }) => ({
     async access(request, config, { catalog }) {
@@ -48,7 +48,7 @@ const doorman = definePlugin({
   }),
 })
 
-function hourFault(hour: number): { error: string } | undefined {
+function validateHour(hour: number): { error: string } | undefined {
   return hour > 24 ? { error: 'a day has 24 hours' } : undefined
 }
 
@@ -192,7 +192,7 @@ describe('test bench for plugins', () => {
     expect([await shown('a.test'), await shown('b.test')]).to.deep.equal([true, false])
   })
 
-  it('refuses plugins that a node would refuse', async () => {
+  it('rejects plugins that a node would reject', async () => {
     const twin = definePlugin({ name: 'key-auth', phases: {} })
     const error = await startBench({ plugins: [twin] }).catch((error) => error)
     expect(error.message).to.equal(
@@ -200,7 +200,7 @@ describe('test bench for plugins', () => {
     )
   })
 
-  it('stops at the end of its block', async () => {
+  it('stops at the end of its `using` block', async () => {
     let url = ''
     {
       await using short = await startBench()
@@ -247,7 +247,7 @@ describe('test bench with routes', () => {
     expect(bench.upstream.seen.at(-1)?.url).to.equal('/a/b?c=d')
   })
 
-  it("refuses a configuration in the words of Kong 3's Admin API", async () => {
+  it("rejects a configuration with the messages of Kong 3's Admin API", async () => {
     const error = await bench.configure('greeter', { wrod: 'x' }).catch((error) => error)
     expect(error.message).to.match(
       /^POST \/routes\/bench\/plugins failed with status 400: .*wrod.*unknown field/,
@@ -292,7 +292,7 @@ describe('test bench with routes', () => {
     expect((await bench.admin('GET', '/plugins')).body.data).to.have.length(1)
   })
 
-  it('runs the shipped plugins for routes by the clock of the test', async () => {
+  it("runs the shipped plugins for routes with the test's clock", async () => {
     bench.clock.set('2026-11-26T12:00:00Z')
     await bench.configure('rate-limiting', { minute: 1 })
     expect([(await bench.fetch('/')).status, (await bench.fetch('/')).status]).to.deep.equal([200, 429])

@@ -3,12 +3,12 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Family } from '../../../src/features/metrics/metrics-snapshot.ts'
 import { settingsList } from '../../../src/settings/settings.ts'
-import { hostileAnswers } from '../../integration/proxy/protocols/hostile/hostile-answers.ts'
 import type {
   HostileClass,
   HostileRequest,
 } from '../../integration/proxy/protocols/hostile/hostile-request.ts'
 import { hostileRequests } from '../../integration/proxy/protocols/hostile/hostile-requests.ts'
+import { hostileResponses } from '../../integration/proxy/protocols/hostile/hostile-responses.ts'
 import { metricGroups } from '../node/metric-groups.ts'
 import { readSources, root, type Source } from '../sources.ts'
 import { chartSchema } from './chart-schema.ts'
@@ -234,7 +234,7 @@ ${hostileRequests.map(hostileSection).join('\n')}
 
 | what | bytes | the client gets |
 |---|---|---|
-${hostileAnswers.map(({ name, bytes, status }) => `| ${cell(name)} | ${bytes === '' ? '–' : inCode(bytes)} | ${status} |`).join('\n')}
+${hostileResponses.map(({ name, bytes, status }) => `| ${cell(name)} | ${bytes === '' ? '–' : inCode(bytes)} | ${status} |`).join('\n')}
 `
 }
 

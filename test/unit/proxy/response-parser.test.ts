@@ -4,7 +4,7 @@ import { duplexPair } from 'node:stream'
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { MalformedResponse, ResponseParser } from '../../../src/proxy/outbound/response-parser.ts'
-import { hostileAnswers } from '../../integration/proxy/protocols/hostile/hostile-answers.ts'
+import { hostileResponses } from '../../integration/proxy/protocols/hostile/hostile-responses.ts'
 
 interface Outcome {
   /**
@@ -403,7 +403,7 @@ describe('ResponseParser', () => {
       answer,
       answer,
       answer,
-      oneOf(...hostileAnswers.map(({ bytes }) => bytes.slice(0, 3000))),
+      oneOf(...hostileResponses.map(({ bytes }) => bytes.slice(0, 3000))),
     )
     const method = oneOf('GET', 'GET', 'HEAD')
 

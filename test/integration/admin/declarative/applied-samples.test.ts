@@ -1,4 +1,4 @@
-// Files as people have them, applied to one gateway after another. It has no proxy, which would probe their
+// Real-world files, applied to one gateway after another. It has no proxy, which would probe their
 // targets.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
@@ -8,7 +8,7 @@ import type { ConfigurationReport } from '../../../../src/reports/configuration-
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../../../support/admin/gateway-admin.ts'
 import { kongFiles } from '../../../support/admin/kong-files.ts'
 
-/** What Troop refuses, and samples.test.ts explains. */
+/** The files that Troop rejects. samples.test.ts explains why. */
 const refused = /^bad-|^not-state-|^21-plugins-key-written-twice|^30-only-comment/
 
 describe('sample files', () => {
@@ -31,7 +31,7 @@ describe('sample files', () => {
     return ((await response.json()) as { readonly config: string }).config
   }
 
-  it('replace each other, and come out as they went in @slow', async function () {
+  it('can be applied one after another, and are exported as they were applied @slow', async function () {
     for (const { name, text, environment } of kongFiles(this)) {
       const options = { env: true, environment }
       const { outcome, errors } = await apply(name, text, options)

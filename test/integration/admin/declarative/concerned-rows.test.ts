@@ -1,7 +1,7 @@
-// A job that reads only the consumers that it concerns gets the same result as one that reads all rows.
+// A job that reads only the consumers that it affects gets the same result as one that reads all rows.
 //
-// Drawn files lead one database through many states. Their names, keys and ids come from small pools, so that
-// entries often match, rename or collide with the rows of other consumers.
+// Random files take one database through many states. Their names, keys and ids come from small pools, so
+// that entries often match, rename or collide with the rows of other consumers.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { readAppliedFile } from '../../../../src/admin/declarative/applied-file.ts'
@@ -114,7 +114,7 @@ class CountingStore extends PostgresStore {
   }
 }
 
-describeWithKeyring('a job that reads only the consumers that it concerns', (keys) => {
+describeWithKeyring('an admin job that reads only the affected consumers', (keys) => {
   let test: TestDatabase
   let database: Database
   let store: CountingStore
@@ -163,7 +163,7 @@ describeWithKeyring('a job that reads only the consumers that it concerns', (key
 
   const undoOf = (position: number) => ({ position, timeout_ms: 0, allow_opening: false })
 
-  it('plans, shadows, undoes and exports as if it had read all rows @slow', async function () {
+  it('gives the same plan, shadow run, undo and export as a job that reads all rows @slow', async function () {
     this.timeout(600_000)
     const positions = [await apply({ consumers: names.slice(0, 8).map((username) => ({ username })) })]
     for (const drawn of fc.sample(step, { numRuns: Number(process.env.PLAN_STEPS ?? 120), unbiased: true })) {
@@ -205,7 +205,7 @@ describeWithKeyring('a job that reads only the consumers that it concerns', (key
     expect(store.rows).to.equal(2)
   })
 
-  it('prunes what the file of a node has created, and stops at a credential that it has not', async () => {
+  it("prunes what a node's configuration file has created, and stops at a credential that the file did not create", async () => {
     await apply({ consumers: [{ username: 'ann', keyauth_credentials: [{ key: 'by-hand' }] }] })
     const request = fileRequest({ consumers: [{ username: 'bob' }] })
     const before = {
@@ -218,7 +218,7 @@ describeWithKeyring('a job that reads only the consumers that it concerns', (key
     expect(report.errors[0]?.message).to.include('depends on consumer ann, which would be deleted')
   })
 
-  it('names the consumer that had a key at an earlier moment', async () => {
+  it('reports the consumer that had a key at an earlier moment', async () => {
     const withKey = (username: string) => ({ consumers: [{ username, keyauth_credentials: [{ key: 'k' }] }] })
     const at = await apply({ consumers: [...withKey('ann').consumers, { username: 'cy' }] })
     await apply(withKey('cy'))
@@ -238,7 +238,7 @@ describeWithKeyring('a job that reads only the consumers that it concerns', (key
     ['\u212aim', 'Kim'],
     ['haÿ', 'HAŸ'],
   ])
-    it(`asks before an undo if a guard names the consumer ${username} as ${anonymous}`, async () => {
+    it(`requires confirmation for an undo if a security plugin refers to the consumer ${username} as ${anonymous}`, async () => {
       await apply({
         consumers: [{ username, acls: [{ group: 'staff' }] }, { username: 'ann' }, { username: 'Öther' }],
         plugins: [
@@ -274,7 +274,7 @@ describeWithKeyring('a job that reads only the consumers that it concerns', (key
     expect([...owners]).to.deep.equal([id])
   })
 
-  it('asks before an undo if any other consumer is in a group with a guard', async () => {
+  it('requires confirmation for an undo if any other consumer is in a group with a security plugin', async () => {
     const gold = {
       name: 'gold',
       consumers: [{ username: 'ann' }],

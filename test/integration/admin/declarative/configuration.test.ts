@@ -80,7 +80,7 @@ describe('configuration files', () => {
   const labels = ({ changes }: ConfigurationReport) =>
     changes.map(({ action, label }) => `${action} ${label}`)
 
-  it('are applied as planned, once', async () => {
+  it('are applied as planned, and applying them again changes nothing', async () => {
     const { told: planned } = await change('plan', file)
     expect(labels(planned)).to.deep.equal([
       'create service orders',
@@ -102,7 +102,7 @@ describe('configuration files', () => {
     })
   })
 
-  it('come out as they can be put in again', async () => {
+  it('are exported in a form that can be applied again', async () => {
     const { body } = await ask('GET', '/config')
     expect(body.config).to.equal(`_format_version: "3.0"
 _transform: false
@@ -134,7 +134,7 @@ consumers:
     expect((await ask('POST', '/config', body.config)).body).to.include({ outcome: 'unchanged' })
   })
 
-  it('bring a deleted consumer back with its id, and leave the id of an existing one', async () => {
+  it('restore a deleted consumer with its id, and keep the id of an existing consumer', async () => {
     const create = async () => (await ask('POST', '/consumers', { username: 'bob' })).body.id
     const remove = (name = 'bob') => fetch(`${admin.origin}/consumers/${name}`, { method: 'DELETE' })
     const idOf = async (name: string) => (await ask('GET', `/consumers/${name}`)).body.id
@@ -171,7 +171,7 @@ consumers:
     }
     const stored = async () => (await ask('GET', '/basic-auths/cid')).body.password as string
 
-    it('change only if a secret does', async () => {
+    it('change a credential only if its secret differs', async () => {
       expect(await outcome(clear)).to.equal('saved: 5,0,0')
       expect(await outcome(clear)).to.equal('unchanged: 0,0,5')
       expect(await isPassword('sesame', await stored())).to.equal(true)
@@ -183,7 +183,7 @@ consumers:
       expect(await isPassword('poppy', await stored())).to.equal(true)
     })
 
-    it("can have Kong's hashes of passwords", async () => {
+    it("can contain Kong's password hashes", async () => {
       const digest = oldHash('sesame', consumerId)
       const hashed = (password: string) =>
         `${credentials('_transform: false')}, basicauth_credentials: [{username: cid, password: ${password}}]}`
@@ -201,7 +201,7 @@ consumers:
       })
     })
 
-    it('leave tokens alone that applications have', async () => {
+    it('keep the tokens that were issued to applications', async () => {
       const credential = { client_id: 'cid' }
       const token = { credential, access_token: 'at', expires_in: 60 }
       expect((await ask('POST', '/oauth2_tokens', token)).status).to.equal(201)
@@ -225,7 +225,7 @@ consumers:
     )
   })
 
-  it('name the rows that others refer to', async () => {
+  it('show references to other rows by name in the plan', async () => {
     const moved = file.replace(
       'consumers:\n',
       '- { name: returns, host: returns.test, routes: [{ name: orders-read, paths: [/orders], methods: [GET] }] }\nconsumers:\n',
@@ -238,7 +238,7 @@ consumers:
     ])
   })
 
-  it('have no plugins that no request can use', async () => {
+  it('must not contain plugins that no request can use', async () => {
     const only = (protocol: string) =>
       file.replace('- name: greeter', `- name: greeter\n    protocols: [${protocol}]`)
     expect((await change('plan', only('http'))).told.errors).to.deep.equal([])
@@ -250,7 +250,7 @@ consumers:
     })
   })
 
-  it('are refused with all errors, in which case nothing changes', async () => {
+  it('are rejected with all errors, in which case nothing changes', async () => {
     const wrong = `${file}plugins:\n- name: greeter\n  route: nowhere\n`
     const { status, told } = await change('apply', wrong)
     expect([status, told.outcome]).to.deep.equal([400, 'refused'])
@@ -295,7 +295,7 @@ consumers:
   })
 
   describe('at POST /config', () => {
-    it('name the plugin that the gateway lacks, and the field that is unknown', async () => {
+    it('get errors that identify a missing plugin and an unknown field', async () => {
       const { body } = await ask('POST', '/config', `${file}  nick: a\nplugins: [{name: ask-porter}]`)
       const lacking = 'plugin ask-porter: this gateway does not have it'
       expect(body.message).to.equal(
@@ -304,7 +304,7 @@ consumers:
       expect(body.fields.plugins).to.deep.equal([{ '@entity': [lacking] }])
     })
 
-    it('have their errors by entity with flatten_errors, also in one line of JSON', async () => {
+    it('get their errors grouped by entity with flatten_errors, also in one line of JSON', async () => {
       const wrong = { name: 'b', paths: ['nope'], tags: ['team'] }
       const routes = [
         { name: 'a', paths: ['/a'] },
@@ -345,7 +345,7 @@ consumers:
       expect((await ask('POST', '/config', sent)).body).to.include({ code: 14 })
     })
 
-    it('get their stored entities by kind and id, beside the report', async () => {
+    it('get a response with the stored entities by kind and id, along with the report', async () => {
       await ask('POST', '/config', file)
       const { body } = await ask('POST', '/config', file.replace('[GET]', '[PUT]'))
       expect(body).to.include({ outcome: 'saved', update: 1, nodes: 3 }).and.not.have.property('upstreams')
@@ -373,7 +373,7 @@ consumers:
     )
   })
 
-  describe('with what the gateway lacks', () => {
+  describe('with features that the gateway lacks', () => {
     const shop = `_format_version: "3.0"
 services:
 - name: shop
@@ -393,7 +393,7 @@ services:
       (await skipping(more, options)).map((line) => /; routes? (.*) runs? without/.exec(line)?.[1])
     const all = 'orders-read, bays and at kong.yml:7'
 
-    it('say that a plugin is left out, with each line and each route that runs without it', async () => {
+    it('get a warning that a plugin is skipped, with each line and each route that runs without it', async () => {
       const more = `  - {name: till, paths: [/till], plugins: [{name: porter}]}
 plugins:
 - {name: porter, route: bays}`
@@ -402,14 +402,14 @@ plugins:
       ])
     })
 
-    it('name the routes of its service, also those that only the gateway has', async () => {
+    it("get a warning that lists the routes of a skipped plugin's service, also those that are not in the file", async () => {
       expect(await routesOf('  plugins: [{name: porter}]')).to.deep.equal(['bays and at kong.yml:7'])
       expect(await routesOf('plugins: [{name: porter, service: {name: orders}}]')).to.deep.equal([
         'orders-read',
       ])
     })
 
-    it('name all routes that remain for a global plugin, and for that of a consumer or a group', async () => {
+    it('get a warning that lists all remaining routes for a skipped global, consumer or group plugin', async () => {
       expect(await routesOf('plugins: [{name: porter}]')).to.deep.equal([all])
       expect(await routesOf('plugins: [{name: porter}]', { prune: true })).to.deep.equal([
         'bays and at kong.yml:7',
@@ -420,14 +420,14 @@ plugins:
       ])
     })
 
-    it('name the routes of filter chains, and those whose plugins refer to a vault', async () => {
+    it('get a warning that lists the routes with filter chains, and those whose plugins refer to a vault', async () => {
       expect(await routesOf('filter_chains: [{route: bays}]')).to.deep.equal(['bays'])
       const vault = `vaults: [{name: hcv, prefix: safe}]
 plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]`
       expect(await routesOf(vault)).to.deep.equal(['bays'])
     })
 
-    it('name no route for what would not have run', async () => {
+    it('get no route listed for a skipped plugin that would not have run', async () => {
       expect(await skipping('plugins: [{name: porter, enabled: false}]\nlicenses: [{}]')).to.deep.equal([
         '8 plugin porter: skipped because this gateway does not have it',
         '9 licenses: skipped because this gateway does not have them',
@@ -435,7 +435,7 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
     })
   })
 
-  it('are refused if a row has changed since the plan', async () => {
+  it('are rejected if a row has changed since the plan', async () => {
     const renewed = file.replace('orders.test', 'other.test')
     const { told: planned } = await change('plan', renewed)
     await ask('PATCH', '/services/orders', { retries: 1 })
@@ -447,7 +447,7 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
     expect((await change('apply', file)).told).to.include({ outcome: 'saved', update: 1 })
   })
 
-  it('are refused if they would delete a row that was created since the plan', async () => {
+  it('are rejected if they would delete a row that was created since the plan', async () => {
     const { told: planned } = await change('plan', file)
     await ask('POST', '/services', { name: 'newer', host: 'newer.test' })
     expect((await change('apply', file, { prune: true, planned_at: planned.position })).status).to.equal(409)
@@ -455,7 +455,7 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
     expect((await change('apply', file, { prune: true })).told).to.include({ outcome: 'saved' })
   })
 
-  it('manage what has their tags, and leave the rest alone', async () => {
+  it('manage only the entities with their tags, and leave the rest alone', async () => {
     const team = (names: string[]) =>
       `_format_version: "3.0"\nservices:\n${names.map((name) => `- {name: ${name}, host: a.test}\n`).join('')}`
     const tags = ['team-b']
@@ -470,7 +470,7 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
     )
   })
 
-  it('delete nothing that others need', async () => {
+  it('delete nothing that other entities depend on', async () => {
     const tags = ['team-d']
     const team = (names: string[]) =>
       `_format_version: "3.0"\nservices:\n${names.map((name) => `- {name: ${name}, host: a.test}\n`).join('')}`
@@ -487,7 +487,7 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
     )
   })
 
-  it('have upstreams, authorities, keys and vaults', async () => {
+  it('can contain upstreams, CA certificates, keys and vaults', async () => {
     const [authority, moved] = ['1', '2'].map((n) => `00000000-0000-4000-8000-00000000000${n}`)
     const cert = JSON.stringify(rootCertificate)
     const text = (id = authority) => `_format_version: "3.0"
@@ -527,7 +527,7 @@ vaults: [{name: env, prefix: safe, config: {prefix: APP_}, tags: [g]}]
     )
   })
 
-  it('belong to one team at a time', async () => {
+  it('cannot be applied together if their select_tags differ', async () => {
     const files = ['e', 'f'].map((team) => ({
       name: `${team}.yml`,
       text: `_format_version: "3.0"\n_info: {select_tags: [${team}]}\nservices: [{name: ${team}, host: a.test}]\n`,
@@ -541,12 +541,12 @@ vaults: [{name: env, prefix: safe, config: {prefix: APP_}, tags: [g]}]
     expect((await ask('GET', '/services/e')).body.tags).to.deep.equal(['e'])
   })
 
-  it('are refused with texts that cannot be stored', async () => {
+  it('are rejected if they contain strings that cannot be stored', async () => {
     const { told } = await change('apply', '_format_version: "3.0"\nconsumers:\n- username: "a\\0b"\n')
     expect(told.errors[0]).to.include({ line: 3, code: 'file-invalid' })
   })
 
-  it('may be saved or not if the answer to the commit is lost', async () => {
+  it('get an unknown outcome if the response to the commit is lost', async () => {
     class Lossy extends MemoryStore {
       override write = () => Promise.reject(new OutcomeUnknown(new Error('closed')))
     }
@@ -559,7 +559,7 @@ vaults: [{name: env, prefix: safe, config: {prefix: APP_}, tags: [g]}]
     await other.stop()
   })
 
-  it('name the line of a value that someone took after the plan', async () => {
+  it('get an error with the line of a unique value that another writer took after the plan', async () => {
     class Racing extends MemoryStore {
       override async write(...given: Parameters<MemoryStore['write']>) {
         const row = { name: 'orders', protocol: 'http', host: 'a.test', port: 80 }

@@ -42,7 +42,7 @@ describe('a file with ai-budget @slow', () => {
     expect(await change('plan', {})).equal('')
   })
 
-  it('warns of a max_tokens that can never fit', async () => {
+  it('warns of a max_tokens that can never fit the budget', async () => {
     expect(await change('plan', { minute: 1000, max_tokens: 1024 })).include('budget of 1000 per minute')
   })
 

@@ -1,4 +1,5 @@
-// A plan names the routes whose requests it can take past a guard, and no others.
+// A plan warns about "openings": routes through which requests can now bypass a security plugin. It warns
+// about no other routes.
 import { expect } from 'chai'
 import { GatewayConfiguration } from '../../../../src/admin/declarative/configuration.ts'
 import { systemClock as clock } from '../../../../src/base/clock.ts'
@@ -71,7 +72,7 @@ function openingsIn({ errors, warnings }: ConfigurationReport): string[] {
   return warnings.filter(({ code }) => code === 'route-opens').map(({ message }) => message)
 }
 
-describe('the openings of a plan', () => {
+describe("a plan's warnings about routes that bypass a security plugin", () => {
   let gateway: GatewayConfiguration
   const apply = async (...services: object[]) =>
     openingsIn((await gateway.apply(request(services), 'ann')).report)
@@ -88,14 +89,14 @@ describe('the openings of a plan', () => {
       expect(await apply(...services)).to.deep.equal([])
     })
 
-  it('leave out requests that were open before', async () => {
+  it('leave out requests that were unprotected before', async () => {
     await apply(orders, items)
     expect(
       await apply(orders, itemsAt('/orders/items', '/items'), service('one', { paths: ['/orders/items/1'] })),
     ).to.deep.equal([])
   })
 
-  it('follow the hosts that two routes share, in any order', async () => {
+  it('cover the hosts that two routes share, in any order', async () => {
     const guarded = ordersWith({ hosts: ['a.test', 'b.test'] })
     const at = (...hosts: string[]) => service('items', { paths: ['/orders/items'], hosts })
     await apply(guarded)
@@ -103,22 +104,22 @@ describe('the openings of a plan', () => {
     expect(await apply(guarded, at('c.test', 'a.test'))).to.deep.equal([takes('items')])
   })
 
-  it('leave out open routes that overlap only each other', async () => {
+  it('leave out unprotected routes that overlap only each other', async () => {
     const twin = service('twin', { paths: ['/items'], headers: { version: ['2'] } })
     expect(await apply(orders, web, itemsAt('/items'), twin)).to.deep.equal([])
   })
 
-  it('include an equal route without the guard, at the latest when it is alone', async () => {
+  it('include an identical route without the security plugin, at the latest when it is the only one left', async () => {
     const twin = service('web', { paths: ['/orders'] })
     expect([...(await apply(orders, twin)), ...(await apply(twin))]).not.to.deep.equal([])
   })
 
-  it('include routes outside the tags, at the line of the entry', async () => {
+  it('include routes outside the selected tags, at the line of the entry', async () => {
     const { warnings } = await gateway.plan(request([items], ['team-b']))
     expect(warnings.at(-1)).to.include({ message: takes('items'), file: 'kong.yml', line: 1 })
   })
 
-  it('do not tell a token that can only read whether it guessed a secret', async () => {
+  it('do not reveal to a read-only token whether it has guessed a secret', async () => {
     const session = (secret: string) => ({ name: 'session', config: { secret } })
     const guess = async (secret: string, isMasked: boolean) =>
       openingsIn(await gateway.plan(request([itemsWith(session(secret))], ['team-b']), isMasked))
@@ -130,12 +131,12 @@ describe('the openings of a plan', () => {
 
   const tooMany = 'too many routes overlap to compare them all'
 
-  it('end after 50 warnings, and say so @slow', async () => {
+  it('stop after 50 warnings, and report that @slow', async () => {
     const many = Array.from({ length: 60 }, (_, at) => service(`s${at}`, { paths: [`/orders/${at}/`] }))
     expect((await apply(orders, ...many)).slice(50)).to.deep.equal([tooMany])
   })
 
-  it('say once that too many routes overlap @slow', async () => {
+  it('report once that too many routes overlap @slow', async () => {
     const routes = (name: string) =>
       Array.from({ length: 450 }, (_, at) => ({ name: name + at, paths: ['/a'], headers: { id: [`${at}`] } }))
     await apply(orders, { ...web, routes: routes('old') })

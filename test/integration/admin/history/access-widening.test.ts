@@ -1,5 +1,6 @@
-// An undo that lists no opening admits no request that was refused before it. A real proxy judges that, with
-// the rows before the undo and with the rows after it. UNDO_RUNS and UNDO_SEED make it search further.
+// An "opening" is an undo's warning that it may admit requests that were rejected before. An undo without
+// openings must admit no such request. A real proxy checks that, with the rows before and after the undo.
+// UNDO_RUNS and UNDO_SEED extend the search.
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { isDeepStrictEqual } from 'node:util'
@@ -75,9 +76,9 @@ interface Search {
 }
 
 /** Returns the events that lead from one configuration to the other. */
-function eventsBetween(former: StoredRows, now: StoredRows): TableEvent[] {
-  const steps = [...new Set([...former.keys(), ...now.keys()])].flatMap((kind) => {
-    const [olds = [], news = []] = [former.get(kind), now.get(kind)]
+function eventsBetween(previous: StoredRows, now: StoredRows): TableEvent[] {
+  const steps = [...new Set([...previous.keys(), ...now.keys()])].flatMap((kind) => {
+    const [olds = [], news = []] = [previous.get(kind), now.get(kind)]
     return [...new Set([...olds, ...news].map(({ id }) => id))].map((id) => ({
       entity: `gateway_${kind}`,
       old: olds.find((row) => row.id === id) ?? null,
@@ -89,16 +90,16 @@ function eventsBetween(former: StoredRows, now: StoredRows): TableEvent[] {
     .map((step) => ({ ...step, position: 1 }) as TableEvent)
 }
 
-function openingsOfUndo(former: StoredRows, stored: StoredRows, known = model): string[] {
-  const events = eventsBetween(former, stored)
+function openingsOfUndo(previous: StoredRows, stored: StoredRows, known = model): string[] {
+  const events = eventsBetween(previous, stored)
   const inverse = invert({ entities: known.entities, events, stored, nowMs: 0 })
   expect(inverse.blockers).to.deep.equal([])
   const history = { events, first: 1, last: 1 }
   return findOpenings(inverse, { model: known, stored, history, nowMs: 0 }).map(({ message }) => message)
 }
 
-describe('the openings of an undo', () => {
-  it('know every shipped plugin and entity', () => {
+describe("an undo's warnings that it widens access", () => {
+  it('classify every shipped plugin and entity', () => {
     expect([...entityRules.keys()]).to.have.members([...kinds])
     for (const { name, authenticates, [traitsKey]: traits } of gatewayPlugins) {
       expect(traits, name).to.have.property('role')
@@ -106,7 +107,7 @@ describe('the openings of an undo', () => {
     }
   })
 
-  it('expect anything of a custom plugin, loaded or not, even under the name of a shipped one', () => {
+  it('assume that any custom plugin may control access, loaded or not, even under the name of a shipped one', () => {
     const replaced = modelOf(pluginTypes([definePlugin({ name: 'zipkin', phases: {} })]))
     expect(pluginRoles(replaced).roleOf(pluginRow('zipkin'))).equal('unknown')
     const names =
@@ -115,19 +116,19 @@ describe('the openings of an undo', () => {
       expect(roleOf(pluginRow(name, { of: 'a custom plugin' })), name).equal('unknown')
   })
 
-  it('include every change of an entity that nobody has classified', () => {
+  it('include every change of an entity that is not classified', () => {
     const bans: Entity = { ...(model.entities.get('key_sets') as Entity), name: 'bans' }
     const custom = modelOf([{ name: 'banning', fields: {}, entities: [bans] }])
     const rows = (...names: string[]) => new Map([['bans', names.map((name) => ({ id: idOf('1'), name }))]])
-    for (const [former, now] of [
+    for (const [previous, now] of [
       [rows(), rows('a')],
       [rows('a'), rows()],
       [rows('a'), rows('b')],
     ] as const)
-      expect(openingsOfUndo(former, now, custom)).to.have.length(1)
+      expect(openingsOfUndo(previous, now, custom)).to.have.length(1)
   })
 
-  it('include the consumers, authorities and keys that a custom plugin may read', () => {
+  it('include the consumers, CA certificates and keys that a custom plugin may read', () => {
     const plugins = ['plugins', [{ id: idOf('1'), name: 'custom', config: {} }]] as const
     for (const kind of ['consumers', 'ca_certificates', 'key_sets', 'keys']) {
       const row = [kind, [{ id: idOf('2') }]] as const
@@ -137,7 +138,7 @@ describe('the openings of an undo', () => {
     }
   })
 
-  describe('leave out nothing that admits a refused request, with', () => {
+  describe('miss no undo that admits a previously rejected request, with', () => {
     const upstream = new Upstream()
     const agents = [new http.Agent({ keepAlive: true }), new https.Agent({ keepAlive: true })] as const
     let surroundings: SecurityPluginSamples
@@ -150,7 +151,7 @@ describe('the openings of an undo', () => {
       surroundings = await new SecurityPluginSamples().start()
       await upstream.start()
       upstream.answer = (_, response) => response.writeHead(200, { 'X-Kong-Limit': 'units=1' }).end()
-      // The time stands still, so that no limit begins a new period.
+      // The clock is frozen, so that no rate limit begins a new period.
       const pluginClock = new ManualClock()
       await pluginClock.advance(systemClock.now() + 60_000)
       gateway = await new TestGateway({ pluginClock, tls: { clientAuthoritiesFor: () => [] } }).start()
@@ -203,7 +204,7 @@ describe('the openings of an undo', () => {
       return { port: upstream.port, authorities, guards, otherPlugins }
     }
 
-    /** Returns the cookie of a session of each person. */
+    /** Returns the cookie of a session of each user. */
     async function signIn(): Promise<string[]> {
       const plugins = await Promise.all([pluginOf('key-auth', {}), pluginOf('session', sessionConfig)])
       const slots = callerSlots(optionsWith(plugins))
@@ -218,7 +219,8 @@ describe('the openings of an undo', () => {
     }
 
     /**
-     * Fails if an undo without openings admits a refused request. Returns the statuses from before the undos.
+     * Fails if an undo without openings admits a rejected request. Returns the statuses from before the
+     * undos.
      */
     async function search({ slots, varied, requests, counts, seed, numRuns }: Search): Promise<Set<number>> {
       const statusOf = async ([target, caller]: Request) => {
@@ -230,13 +232,13 @@ describe('the openings of an undo', () => {
         serve(now)
         const before = await Promise.all(requests.map(statusOf))
         for (const status of before) seen.add(status)
-        // No guard has refused a request that found no route.
+        // A request that matched no route was not rejected by a security plugin.
         const refused = requests.filter((_, at) => before[at] !== 200 && before[at] !== 404)
         fc.pre(refused.length > 0)
-        for (const former of formers) {
-          const events = eventsBetween(former, now)
-          if (events.length === 0 || openingsOfUndo(former, now).length > 0) continue
-          serve(former)
+        for (const previous of formers) {
+          const events = eventsBetween(previous, now)
+          if (events.length === 0 || openingsOfUndo(previous, now).length > 0) continue
+          serve(previous)
           const admitted = refused[(await Promise.all(refused.map(statusOf))).indexOf(200)]
           if (admitted)
             expect.fail(`the undo of ${JSON.stringify(events)} admits ${JSON.stringify(admitted)}`)

@@ -116,7 +116,7 @@ describeWithKeyring('history of the configuration', (keys) => {
     ])
   })
 
-  it('tells that a secret changed, and shows no secret to any token', async () => {
+  it('reports that a secret changed, and shows no secret to any token', async () => {
     expect(
       (await history(`change=${at('secrets')}&show_secrets=true`)).data[0]?.changes[0]?.fields,
     ).to.deep.equal({
@@ -139,14 +139,14 @@ describeWithKeyring('history of the configuration', (keys) => {
         .and.not.include('s3cret')
   })
 
-  it('finds no credential by its secret', async () => {
+  it('does not find a credential in a search for its secret', async () => {
     const [right, wrong] = await Promise.all(
       ['s3cret-3', 'other'].map((key) => history(`entity=keyauth_credentials&name=${key}`, 'eve')),
     )
     expect(right).to.deep.equal(wrong).and.include({ status: 404 })
   })
 
-  it('finds the last change of a row itself behind newer changes of its parts', async () => {
+  it('finds the last change of a row itself despite newer changes of its child entities', async () => {
     const { id } = await ask('/services/orders')
     expect(await names(`entity=services&name=${id}&size=1`)).not.to.deep.equal(['applied'])
     expect(await names(`entity=services&id=${id}&size=1`)).to.deep.equal(['applied'])
@@ -154,11 +154,11 @@ describeWithKeyring('history of the configuration', (keys) => {
     expect(await history(`id=${id}`)).to.include({ status: 400 })
   })
 
-  it('takes no name for the id of a row, which would also confirm a guessed secret', async () => {
+  it('does not accept a name in place of a row id, which would also confirm a guessed secret', async () => {
     expect(await names('entity=services&id=orders')).to.deep.equal([])
   })
 
-  it('follows an entity by each of its names and by its id, with its parts', async () => {
+  it('follows an entity by each of its names and by its id, with its child entities', async () => {
     const id = (await history(`change=${at('renamed')}`)).data[0]?.changes[0]?.id
     for (const name of ['orders-read', 'orders-get', id])
       expect(await names(`entity=route&name=${name}`)).to.deep.equal([
@@ -169,7 +169,7 @@ describeWithKeyring('history of the configuration', (keys) => {
       ])
   })
 
-  it('counts the plugins of its routes to a service, and no other row of a change', async () => {
+  it("includes the plugins of a service's routes in its history, but no other row of the same change", async () => {
     expect(await names('entity=services&name=orders')).to.deep.equal([
       'no route',
       'secrets',
@@ -180,7 +180,7 @@ describeWithKeyring('history of the configuration', (keys) => {
     expect(oldest).to.include({ rows: 3, position: at('applied'), message: 'go live' })
   })
 
-  it('goes on where a name was deleted and created again', async () => {
+  it("continues an entity's history across a deletion and re-creation of its name", async () => {
     expect(await names('entity=consumer&name=ann')).to.deep.equal(['new consumer', 'no consumer', 'applied'])
   })
 
@@ -199,7 +199,7 @@ describeWithKeyring('history of the configuration', (keys) => {
     expect((await history('until=2001-01-01T00:00:00Z')).data).to.deep.equal([])
   })
 
-  it('has pages of changes, and of the rows of one', async () => {
+  it('paginates changes, and the rows of a single change', async () => {
     const { until } = await history('size=3')
     expect(await names(`size=2&until=${until}`)).to.deep.equal(['secrets', 'renamed'])
     const all = (await history(`change=${at('applied')}`)).data[0]?.changes
@@ -207,7 +207,7 @@ describeWithKeyring('history of the configuration', (keys) => {
     expect(some).to.deep.include({ rows: 6, changes: all?.slice(2, 5) })
   })
 
-  it('never ends a bounded search within a change', async () => {
+  it('never ends a bounded search in the middle of a change', async () => {
     const filters = { ids: undefined, actor: undefined, hiddenActors: [], tags: [] }
     const search = {
       after: 0,
@@ -221,7 +221,7 @@ describeWithKeyring('history of the configuration', (keys) => {
     expect(until).to.equal(at('applied') - 6)
   })
 
-  it('refuses wrong parameters, and names what it does not find', async () => {
+  it('rejects invalid parameters, and reports what it cannot find', async () => {
     for (const query of [
       'by=tom',
       'entity=route',
@@ -241,19 +241,19 @@ describeWithKeyring('history of the configuration', (keys) => {
     expect(await history('change=99999')).to.include({ status: 404, code: 'past-unknown' })
   })
 
-  it('refuses a message of several lines', async () => {
+  it('rejects a multi-line change message', async () => {
     const body = { files: [{ name: 'kong.yml', text: file }], message: 'a\nb' }
     expect((await ask('/config/apply', 'mira', 'POST', body)).message).to.match(/^message: expected one line/)
   })
 
-  it('exports at each position what it exported then', async () => {
+  it('exports the same configuration for each past position as it did at that time', async () => {
     for (const { position, config } of Object.values(made))
       expect((await ask(`/config?at=${position}`)).config).to.equal(config)
     expect((await ask(`/config?at=${at('applied') - 2}`)).config).to.equal(made.applied?.config)
     expect((await ask('/config?at=0')).config).to.not.include('services')
   })
 
-  it('exports at a time', async () => {
+  it('exports the configuration as of a given time', async () => {
     const { data } = await history('')
     const time = data[3]?.at as string
     const position = data.find(({ at }) => at <= time)?.position
@@ -273,7 +273,7 @@ describeWithKeyring('history of the configuration', (keys) => {
     expect(await ask('/config/diff?from=0')).to.include({ create: 3, delete: 0, to: at('new consumer') })
   })
 
-  it('compares a file with an earlier configuration, and applies nothing to that', async () => {
+  it('compares a file with an earlier configuration, and does not allow applying it to that configuration', async () => {
     const request = (name: string) => ({
       files: [{ name: 'kong.yml', text: file }],
       prune: true,
@@ -287,7 +287,7 @@ describeWithKeyring('history of the configuration', (keys) => {
   })
 
   describe('after further writes', () => {
-    it('hides the writes of plugins unless it is asked for all', async () => {
+    it('hides the writes of plugins unless all changes are requested', async () => {
       await test.query(
         `update gateway_consumers set custom_id = 'x' where set_config('troop.actor', 'plugins', true) <> ''`,
       )
@@ -308,14 +308,14 @@ describeWithKeyring('history of the configuration', (keys) => {
       ])
     })
 
-    it('refuses to look behind a write that the log has missed', async () => {
+    it('rejects a request for a state before a write that the log has missed', async () => {
       await test.query(`alter table gateway_consumers disable trigger log_change;
         update gateway_consumers set custom_id = 'y';
         alter table gateway_consumers enable always trigger log_change`)
       expect((await ask(`/config?at=${at('port')}`)).message).to.match(/in consumers does not match the log/)
     })
 
-    it('refuses rows of another version of their table', async () => {
+    it('rejects rows of another version of their table', async () => {
       const [{ position }] = await test.query(
         `select append_event('gateway_services', 'delete', '{"id": "gone"}', null, 2) as position`,
       )
@@ -324,7 +324,7 @@ describeWithKeyring('history of the configuration', (keys) => {
       )
     })
 
-    it('refuses a pruned position with the oldest that it has', async () => {
+    it('rejects a pruned position, and reports the oldest available position', async () => {
       await test.query('delete from events where position <= $1', [at('port')])
       for (const path of [
         `/config?at=${at('applied')}`,

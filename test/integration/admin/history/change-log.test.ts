@@ -7,11 +7,11 @@ import { patientDatabase } from '../../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../../support/datastore/postgres.ts'
 import { openDatabase } from '../../../support/event-log/log.ts'
 
-describe('changes of the log', () => {
+describe('change log entries grouped by transaction', () => {
   let test: TestDatabase
   let database: Database
   let log: ChangeLog
-  /** The head before the writes. */
+  /** The head of the log (its newest position) before the writes. */
   let base: number
 
   const write = (actor: string, names: readonly string[], message?: string) =>
@@ -48,7 +48,7 @@ describe('changes of the log', () => {
     ])
   })
 
-  it('stores a message once', async () => {
+  it('stores the message of a change only once', async () => {
     const events = await eventsAfter(base)
     expect(events.filter(({ message }) => message).map(({ position }) => position - base)).to.deep.equal([2])
   })

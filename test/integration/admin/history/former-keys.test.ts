@@ -1,4 +1,4 @@
-// The history across a rotation of the keyring, with the former key and without it.
+// The history across a rotation of the keyring, with the previous key and without it.
 import { expect } from 'chai'
 import { ChangeLog } from '../../../../src/admin/history/change-log.ts'
 import { activateKey } from '../../../../src/datastore/keyring/keyring.ts'
@@ -47,7 +47,7 @@ describe('history across a rotation of the keyring @slow', () => {
     await test?.drop()
   })
 
-  it('shows, exports and undoes earlier changes while the former key is there', async () => {
+  it('shows, exports and undoes earlier changes while the previous key is still configured', async () => {
     expect((await ask('GET /history')).text).to.contain('first-name')
     expect((await ask(`GET /config?at=${changed}`)).text).to.contain('second-name')
     expect((await ask(`GET /config?at=${created}`)).text).to.contain('first-name')
@@ -55,7 +55,7 @@ describe('history across a rotation of the keyring @slow', () => {
     expect(JSON.parse(text), text).to.deep.include({ update: 1, errors: [] })
   })
 
-  it('has the activation with its author and both keys, and no migration', async () => {
+  it('lists the key activation with its author and both keys, and not as a migration', async () => {
     const entries = async (query: string) => JSON.parse((await ask(`GET /history?${query}`)).text).data
     const [entry] = await entries('actor=test')
     expect(entry).to.include({ position: last - 1, actor: 'test', rows: 1 })
@@ -71,16 +71,16 @@ describe('history across a rotation of the keyring @slow', () => {
     expect((await ask('GET /consumers/bob')).status).to.equal(200)
   })
 
-  describe('without the former key', () => {
+  describe('without the previous key', () => {
     before(() => database.changeKeys([active.text]))
 
-    it('shows masks, and no sealed text', async () => {
+    it('shows masked values, and no ciphertext', async () => {
       const { text } = await ask('GET /history')
       expect(text).to.not.match(/first-name|key-of-ann|\$troop\$|\$sealed/)
       expect(text).to.contain('"config":{"old":"******","new":"******"}')
     })
 
-    it('refuses an undo and an earlier export by the id of that key', async () => {
+    it('rejects an undo and an export of an earlier state, and reports the id of the missing key', async () => {
       expect((await ask('POST /config/undo', { position: changed })).text).to.contain(former.id)
       const { status, text } = await ask(`GET /config?at=${created}`)
       expect([status, text.includes(former.id)], text).to.deep.equal([404, true])

@@ -1,4 +1,4 @@
-// Changes taken back by the Admin API, on Postgres.
+// Changes that are undone through the Admin API, on Postgres.
 
 import { expect } from 'chai'
 import fc from 'fast-check'
@@ -77,7 +77,7 @@ describeWithKeyring('undo', (keys) => {
 
   beforeEach(() => apply(shop))
 
-  it('keeps a certificate that acme has got meanwhile, unless its name had another one before', async () => {
+  it('keeps a certificate that acme has obtained meanwhile, unless its SNI had another certificate before', async () => {
     const pair = { cert: certificate, key: certificateKey }
     const tags = ['managed-by-acme']
     const issue = (name: string) =>
@@ -98,7 +98,7 @@ describeWithKeyring('undo', (keys) => {
     ])
   })
 
-  it('takes back that a file has made a target a standby @slow', async () => {
+  it("reverts a file's change of a target to standby @slow", async () => {
     const pool = (more: string) => `upstreams: [{ name: pool, targets: [{ target: "a.test:80"${more} }] }]`
     await apply(pool(''))
     const position = await apply(pool(', failover: true'))
@@ -127,7 +127,7 @@ describeWithKeyring('undo', (keys) => {
     expect(changes.map(({ message }) => message)).to.deep.equal(['wrong port'])
   })
 
-  it('brings rows back with their ids, their hashes and all that was deleted with them @slow', async () => {
+  it('restores rows with their ids, their hashes and everything that was deleted with them @slow', async () => {
     await write('POST', '/consumers/ann/basic-auth', { username: 'ann', password: 'open sesame' })
     await write('POST', '/consumers/ann/plugins', { name: 'rate-limiting', config: { minute: 5 } })
     const tables = ['consumers', 'basicauth_credentials', 'keyauth_credentials', 'acls', 'plugins']
@@ -139,7 +139,7 @@ describeWithKeyring('undo', (keys) => {
     expect(JSON.stringify(report)).not.to.match(/k-ann|argon/)
   })
 
-  it('shows no former or present value that the history masks @slow', async () => {
+  it('shows no previous or current value that the history masks @slow', async () => {
     const adding = (value: string) =>
       apply(`plugins: [{ name: request-transformer, config: { add: { headers: ["X-Key:${value}"] } } }]`)
     await adding('s3cret-1')
@@ -148,7 +148,7 @@ describeWithKeyring('undo', (keys) => {
       expect(JSON.stringify(report)).to.include('config.add.headers').and.not.include('s3cret')
   })
 
-  it('warns that the file of a node would make its change again @slow', async () => {
+  it("warns that a node's configuration file would reapply the change @slow", async () => {
     const rename = async (actor: string) => {
       const update = sql`update gateway_consumers set custom_id = ${actor}`
       const { stamp } = await database.transaction((trx) => update.execute(trx), { actor })
@@ -158,7 +158,7 @@ describeWithKeyring('undo', (keys) => {
     expect(await rename('start --apply')).to.deep.equal(['undo-of-file'])
   })
 
-  it('never brings back a token @slow', async () => {
+  it('never restores a token @slow', async () => {
     const application = { name: 'app', redirect_uris: ['https://app.test/'] }
     const { id } = (await ask('POST', '/consumers/ann/oauth2', application)).body
     await write('POST', '/oauth2_tokens', { credential: { id }, expires_in: 3600 })
@@ -168,7 +168,7 @@ describeWithKeyring('undo', (keys) => {
     expect(await run('select from gateway_oauth2_tokens')).to.have.length(0)
   })
 
-  it('finds the last change of an entity, also if that has deleted it @slow', async () => {
+  it('finds the last change of an entity, also if that change deleted it @slow', async () => {
     const patched = await write('PATCH', '/routes/orders-read', { strip_path: false })
     await write('PATCH', '/consumers/ann', { custom_id: '7' })
     const request = { entity: 'route', name: 'orders-read' }
@@ -179,7 +179,7 @@ describeWithKeyring('undo', (keys) => {
     expect([unknown.status, unknown.body.errors[0].code]).to.deep.equal([400, 'undo-impossible'])
   })
 
-  it('takes a column that an old event lacks as unset @slow', async () => {
+  it('treats a column that an old event lacks as unset @slow', async () => {
     await run(`select append_event('gateway_routes', 'update', to_jsonb(r) - 'tags' || '{"name": "old"}',
       to_jsonb(r) - 'tags', 1) from gateway_routes r`)
     const position = await head()
@@ -188,7 +188,7 @@ describeWithKeyring('undo', (keys) => {
     expect((await plan({ position })).errors[0]?.code).to.equal('rows-changed')
   })
 
-  it('exchanges names back @slow', async () => {
+  it('reverts a swap of two names @slow', async () => {
     await apply('consumers: [{ username: a, custom_id: "1" }, { username: b, custom_id: "2" }]')
     const before = await exported()
     const position = await apply(
@@ -198,7 +198,7 @@ describeWithKeyring('undo', (keys) => {
     expect(await exported()).to.equal(before)
   })
 
-  it('takes the changes of one row back one after the other, and each only once @slow', async () => {
+  it('reverts the changes of one row one after the other, and each only once @slow', async () => {
     const first = await write('PATCH', '/services/orders', { port: 1 })
     const second = await write('PATCH', '/services/orders', { port: 2 })
     expect(await undo({ position: second })).to.include({ outcome: 'saved' })
@@ -207,7 +207,7 @@ describeWithKeyring('undo', (keys) => {
     expect((await ask('GET', '/services/orders')).body.port).to.equal(8080)
   })
 
-  it('writes one of two undos that run at once @slow', async () => {
+  it('commits only one of two concurrent undos @slow', async () => {
     const before = await exported()
     const position = await apply('consumers: [{ username: other }]')
     const reports = await Promise.all([undo({ position }), undo({ position })])
@@ -218,7 +218,7 @@ describeWithKeyring('undo', (keys) => {
     expect(await new ChangeLog(database).read(position, await head())).to.have.length(1)
   })
 
-  describe('changes nothing, and names row, change and author,', () => {
+  describe('changes nothing, and reports the conflicting row, change and author,', () => {
     async function refusalOf(position: number): Promise<string[]> {
       const before = await head()
       const { status, body } = await ask('POST', '/config/undo', { position, allow_opening: true })
@@ -239,7 +239,7 @@ describeWithKeyring('undo', (keys) => {
       expect(await refusalOf(position)).to.deep.equal([`X deleted consumer ann in change ${later}`])
     })
 
-    it('if a newer row would be deleted with its owner @slow', async () => {
+    it('if a newer row would be deleted with its parent @slow', async () => {
       const position = await write('POST', '/consumers', { username: 'bob' })
       const later = await write('POST', '/consumers/bob/key-auth', { key: 'k-bob' })
       expect(await refusalOf(position)).to.deep.equal([
@@ -247,7 +247,7 @@ describeWithKeyring('undo', (keys) => {
       ])
     })
 
-    it('if the owner of a former row is gone @slow', async () => {
+    it('if the parent of a row to restore has been deleted @slow', async () => {
       const position = await write('DELETE', '/routes/orders-read')
       const later = await write('DELETE', '/services/orders')
       expect(await refusalOf(position)).to.deep.equal([
@@ -255,7 +255,7 @@ describeWithKeyring('undo', (keys) => {
       ])
     })
 
-    it('if a newer row has a unique value of a former one, which may be a secret', async () => {
+    it('if a newer row has a unique value of a row to restore, which may be a secret', async () => {
       const position = await write('DELETE', '/consumers/ann/key-auth/k-ann')
       await write('POST', '/consumers', { username: 'bob' })
       const later = await write('POST', '/consumers/bob/key-auth', { key: 'k-ann' })
@@ -265,7 +265,7 @@ describeWithKeyring('undo', (keys) => {
     })
   })
 
-  describe('names apart, and needs an agreement to,', () => {
+  describe('lists separately, and requires confirmation for,', () => {
     const openingsOf = async (position: number) =>
       (await plan({ position })).openings.map(({ kind, message }) => `${kind}: ${message}`)
     const withRoutes = (...routes: readonly string[]) =>
@@ -275,13 +275,13 @@ describeWithKeyring('undo', (keys) => {
       (await ask('POST', path, body)).body.id
     const by = (act: string, position: number) => `which admin-api 127.0.0.1 ${act} in change ${position}`
 
-    // The rows are new, since the guards that an earlier test has taken from them would count.
+    // The rows are new, since the security plugins that an earlier test has removed from them would count.
     beforeEach(async () => {
       await apply('consumers: [{ username: other }]')
       await apply(shop)
     })
 
-    it('a guard that goes', async () => {
+    it('the removal of a security plugin', async () => {
       const body = { name: 'ip-restriction', config: { allow: ['10.0.0.0/8'] } }
       const position = await write('POST', '/services/orders/plugins', body)
       expect(await openingsOf(position)).to.deep.equal([
@@ -292,7 +292,7 @@ describeWithKeyring('undo', (keys) => {
       expect(await head()).to.equal(position)
     })
 
-    it('a guard that is switched off or gets other settings @slow', async () => {
+    it('a security plugin that is disabled or gets other settings @slow', async () => {
       const versionOf = (fields: string) => apply(shop.replace('name: key-auth', `name: key-auth, ${fields}`))
       await versionOf('enabled: false')
       expect(await openingsOf(await apply(shop))).to.deep.equal([
@@ -304,7 +304,7 @@ describeWithKeyring('undo', (keys) => {
       ])
     })
 
-    it('a guard that comes back in place of a wider one @slow', async () => {
+    it('a restored security plugin that overrides one with a wider scope @slow', async () => {
       await write('POST', '/plugins', { name: 'key-auth' })
       const position = await apply(`${shop.replace('{ name: key-auth }, ', '')}plugins: [{ name: key-auth }]`)
       expect(await openingsOf(position)).to.deep.equal([
@@ -312,21 +312,21 @@ describeWithKeyring('undo', (keys) => {
       ])
     })
 
-    it('a guarded route that leaves its requests to an open one @slow', async () => {
+    it('a protected route whose requests fall to an unprotected route @slow', async () => {
       await withRoutes('{ name: all, paths: [/] }')
       expect(await openingsOf(await withRoutes('{ name: all, paths: [/] }', guarded))).to.deep.equal([
         'guard: route admin can leave requests to route all, which lacks its key-auth',
       ])
     })
 
-    it('an open route that takes requests of a guarded one @slow', async () => {
+    it('an unprotected route that takes requests from a protected route @slow', async () => {
       await withRoutes(guarded, '{ name: debug, paths: [/admin/debug] }')
       expect(await openingsOf(await withRoutes(guarded))).to.deep.equal([
         'guard: route debug can take requests from route admin, and lacks its key-auth',
       ])
     })
 
-    it('an open route with an expression beside a guarded route, but not the reverse @slow', async () => {
+    it('an unprotected expression route next to a protected route, but not the reverse @slow', async () => {
       const expression = `expression: 'http.path == "/other"'`
       await withRoutes(guarded, `{ name: debug, ${expression} }`)
       expect(await openingsOf(await withRoutes(guarded))).to.deep.equal([
@@ -337,20 +337,20 @@ describeWithKeyring('undo', (keys) => {
       expect(await openingsOf(await withRoutes(first))).to.deep.equal([])
     })
 
-    it('a route that goes back to a service without the guard @slow', async () => {
+    it('a route that moves back to a service without the security plugin @slow', async () => {
       await write('POST', '/services', { name: 'safe', host: 'safe.test' })
       await write('POST', '/services/safe/plugins', { name: 'jwt' })
       const position = await write('PATCH', '/routes/orders-read', { service: { name: 'safe' } })
       expect(await openingsOf(position)).to.deep.equal(['guard: route orders-read runs without its jwt'])
     })
 
-    it('a guarded route that leaves its requests to one whose guard has other settings @slow', async () => {
+    it('a protected route whose requests fall to a route whose security plugin has other settings @slow', async () => {
       const lax = '{ name: all, paths: [/], plugins: [{ name: key-auth, config: { anonymous: guest } }] }'
       await withRoutes(lax)
       expect(await openingsOf(await withRoutes(lax, guarded))).to.have.length(1)
     })
 
-    it('a service that is disabled, so that an open route gets its requests @slow', async () => {
+    it('a service that is disabled, so that an unprotected route gets its requests @slow', async () => {
       await write('POST', '/routes', { name: 'all', paths: ['/'] })
       await write('PATCH', '/services/orders', { enabled: false })
       expect(await openingsOf(await write('PATCH', '/services/orders', { enabled: true }))).to.deep.equal([
@@ -358,7 +358,7 @@ describeWithKeyring('undo', (keys) => {
       ])
     })
 
-    it('a guarded TCP route that leaves its connections to another TCP route @slow', async () => {
+    it('a protected TCP route whose connections fall to another TCP route @slow', async () => {
       const guard = '{ name: ip-restriction, config: { allow: [10.0.0.0/8] } }'
       const routeOf = (name: string, port: number, plugins = '') =>
         `{ name: ${name}, protocols: [tcp], destinations: [{ port: ${port} }], plugins: [${plugins}] }`
@@ -371,7 +371,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
-    it('a route that leaves its requests to one that overrides a global guard @slow', async () => {
+    it('a route whose requests fall to a route that overrides a global security plugin @slow', async () => {
       const lax = '{ name: all, paths: [/], plugins: [{ name: key-auth, config: { anonymous: guest } }] }'
       await withRoutes(lax)
       await write('POST', '/plugins', { name: 'key-auth' })
@@ -381,7 +381,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
-    it('a route that gets back a protocol for which its guard does not run @slow', async () => {
+    it('a route that gets back a protocol for which its security plugin does not run @slow', async () => {
       await apply(shop.replace('name: key-auth', 'name: key-auth, protocols: [https]'))
       const position = await write('PATCH', '/routes/orders-read', { protocols: ['https'] })
       expect(await openingsOf(position)).to.deep.equal(['guard: route orders-read runs without its key-auth'])
@@ -391,7 +391,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ['its service', '/services/orders/plugins'],
       ['the gateway', '/plugins'],
     ] as const) {
-      it(`a route that comes back after ${owner} has lost a guard @slow`, async () => {
+      it(`a route that is restored after ${owner} has lost a security plugin @slow`, async () => {
         const guard = `/plugins/${(await ask('POST', path, { name: 'jwt' })).body.id}`
         const position = await write('DELETE', '/routes/orders-read')
         const opening = 'guard: route orders-read is restored without its previous jwt'
@@ -406,7 +406,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
     }
 
     for (const path of ['/routes/orders-read/plugins', '/services/orders/plugins', '/plugins']) {
-      it(`a route whose guard in ${path} was deleted just before it @slow`, async () => {
+      it(`a restored route whose security plugin in ${path} was deleted just before the route @slow`, async () => {
         const deleted = await write('DELETE', `/plugins/${await create(path, { name: 'jwt' })}`)
         await write('POST', '/consumers', { username: 'between' })
         const position = await write('DELETE', '/routes/orders-read')
@@ -417,7 +417,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       })
     }
 
-    it('a service whose guard was switched off just before it was deleted @slow', async () => {
+    it('a restored service whose security plugin was disabled just before the service was deleted @slow', async () => {
       const guard = await create('/services/orders/plugins', { name: 'jwt' })
       const changed = await write('PATCH', `/plugins/${guard}`, { enabled: false })
       await write('DELETE', '/routes/orders-read')
@@ -426,7 +426,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
-    it('a consumer whose bans were deleted just before it @slow', async () => {
+    it('a restored consumer whose bans were deleted just before the consumer @slow', async () => {
       await write('POST', '/plugins', { name: 'acl', config: { deny: ['staff'] } })
       const ban = await create('/consumers/ann/plugins', { name: 'request-termination' })
       const unbanned = await write('DELETE', `/plugins/${ban}`)
@@ -437,14 +437,14 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
-    it('nothing for a guard that went before the route came, or while only an address was wrong @slow', async () => {
+    it('nothing if a security plugin was removed before the route existed, or while only an address was wrong @slow', async () => {
       await write('DELETE', `/plugins/${await create('/services/orders/plugins', { name: 'jwt' })}`)
       expect(await openingsOf(await write('PATCH', '/services/orders', { port: 1 }))).to.deep.equal([])
       await write('POST', '/services/orders/routes', { name: 'later', paths: ['/later'] })
       expect(await openingsOf(await write('DELETE', '/routes/later'))).to.deep.equal([])
     })
 
-    it('a consumer that a client certificate can name', async () => {
+    it('a restored consumer that a client certificate can identify', async () => {
       const remove = async () => {
         await write('POST', '/consumers', { username: 'till-1' })
         return write('DELETE', '/consumers/till-1')
@@ -461,7 +461,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       expect(await openingsOf(await write('POST', '/consumers', { username: 'new' }))).to.deep.equal([])
     })
 
-    it('a transformer that hides from a later guard what it looks for @slow', async () => {
+    it('a transformer that hides the input of a later security plugin @slow', async () => {
       await write('POST', '/plugins', { name: 'request-termination', config: { trigger: 'x-stop' } })
       const config = { remove: { headers: ['x-stop'] } }
       const transformer = await create('/services/orders/plugins', { name: 'request-transformer', config })
@@ -470,7 +470,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
-    it('a transformer beside the bans of several consumers, of which one has a trigger @slow', async () => {
+    it('a transformer combined with the bans of several consumers, of which one has a trigger @slow', async () => {
       await write('POST', '/consumers', { username: 'bob' })
       const ban = async (name: string, config: object) =>
         `/plugins/${await create(`/consumers/${name}/plugins`, { name: 'request-termination', config })}`
@@ -485,7 +485,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       }
     })
 
-    it('a guarded route whose host an open one spells with a final dot @slow', async () => {
+    it('a protected route whose host an unprotected route spells with a trailing dot @slow', async () => {
       const open = '{ name: all, hosts: [shop.test.], paths: [/] }'
       await withRoutes(open)
       const position = await withRoutes(open, guarded.replace('paths', 'hosts: [shop.test], paths'))
@@ -494,7 +494,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
-    it('a TCP route that gets its former clients @slow', async () => {
+    it('a TCP route that gets back its previous client addresses @slow', async () => {
       const withSource = (ip: string) =>
         apply(
           `services: [{ name: db, url: "tcp://db.test:1", routes: [{ name: db, protocols: [tcp], sources: [{ ip: ${ip} }] }] }]`,
@@ -505,7 +505,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
-    it('a service that gets its former address after its route has lost a guard @slow', async () => {
+    it('a service that gets its previous address after its route has lost a security plugin @slow', async () => {
       const position = await write('PATCH', '/services/orders', { host: 'public.test' })
       await run(`delete from gateway_plugins where name = 'key-auth'`)
       expect(await openingsOf(position)).to.deep.equal([
@@ -513,14 +513,14 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
-    it('credentials and groups that are valid again @slow', async () => {
+    it('credentials and groups that become valid again @slow', async () => {
       expect(await openingsOf(await write('DELETE', '/consumers/ann'))).to.deep.equal([
         'credential: keyauth credential of consumer ann is valid again',
         'credential: acl staff of consumer ann is valid again',
       ])
     })
 
-    it('a key that was replaced @slow', async () => {
+    it('the restoration of a key that was replaced @slow', async () => {
       const position = await write('PATCH', '/consumers/ann/key-auth/k-ann', { key: 'k-new' })
       expect(await openingsOf(position)).to.deep.equal([
         'credential: keyauth credential of consumer ann is valid with its previous key',
@@ -534,7 +534,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       )
     })
 
-    it('nothing in a change that opens nothing @slow', async () => {
+    it('nothing if the undo does not widen access @slow', async () => {
       const writes = [
         () => write('PATCH', '/services/orders', { port: 1 }),
         () => write('POST', '/plugins', { name: 'prometheus' }),
@@ -561,7 +561,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
     })
   })
 
-  describe('by the filters of the history', () => {
+  describe('of changes selected by history filters', () => {
     const writeAs = async (actor: string, statement: string) => {
       await run(`select set_config('troop.actor', '${actor}', true); ${statement}`)
       return head()
@@ -571,7 +571,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
     const setPort = (actor: string, port: number) =>
       writeAs(actor, `update gateway_services set port = ${port}`)
 
-    it('takes back the changes of one author, and leaves those between them @slow', async () => {
+    it("reverts the changes of one author, and keeps other authors' changes between them @slow", async () => {
       const since = await head()
       const first = await setPort('deck 10.0.0.1', 1)
       await addConsumer('jon', 'between')
@@ -589,7 +589,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       )
     })
 
-    it('chooses by time, and takes a change back whole if one of its rows has the tags @slow', async () => {
+    it('selects by time, and reverts an entire change if one of its rows has the tags @slow', async () => {
       const tagged = await write('PATCH', '/routes/orders-read', { tags: ['team'] })
       const since = new Date((await new ChangeLog(database).changeAt(tagged))?.atMs ?? 0).toISOString()
       await addConsumer('jon', 'untagged')
@@ -599,7 +599,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       expect(await plan({ since, until: tagged + 1 })).to.include({ create: 0, delete: 1 })
     })
 
-    it('warns of a guard that another author has added in between, and deleted afterwards @slow', async () => {
+    it('warns of a security plugin that another author has added in between, and deleted afterwards @slow', async () => {
       const since = await head()
       await addConsumer('deck', 'synced')
       const guard = (await ask('POST', '/services/orders/plugins', { name: 'jwt' })).body.id
@@ -619,7 +619,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
-    it('prefers a whole name from anywhere in the history to a part of a name @slow', async () => {
+    it('prefers an exact name match anywhere in the history to a partial match @slow', async () => {
       await addConsumer('luc', 'earlier')
       const since = await head()
       const addresses = ['admin-api 10.0.0.1', 'admin-api 10.0.0.11']
@@ -644,14 +644,14 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       }
     })
 
-    it('says so if nothing matches', async () => {
+    it('reports if no change matches', async () => {
       expect(reasons(await undo({ since: 0, actor: 'nobody' }))).to.deep.equal([
         'the log contains no matching configuration changes',
       ])
     })
   })
 
-  it('gives any earlier configuration, and the undo of the undo gives the newest again @slow', async () => {
+  it('restores any earlier configuration, and undoing that undo restores the newest one @slow', async () => {
     const name = fc.constantFrom('a', 'b')
     const entry = fc.record({ name, port: fc.integer({ min: 1, max: 3 }) })
     const fileOf = (entries: readonly { name: string; port: number }[]) =>
@@ -700,7 +700,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
 
     const property = fc.asyncProperty(file, steps, fc.nat(), async (first, others, choice) => {
       const states = new Map([[await head(), await exported()]])
-      // A step that is refused is part of the sequence, too.
+      // A step that is rejected is part of the sequence, too.
       for (const [method, path, body] of [first, ...others]) {
         await ask(method, path, body)
         states.set(await head(), await exported())
@@ -721,13 +721,13 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
     await fc.assert(property, { seed: 34, numRuns: Number(process.env.UNDO_RUNS ?? 8) })
   })
 
-  describe('says why it cannot take back', () => {
+  describe('explains why it cannot revert', () => {
     const migrate = async () => {
       await run(`select append_event('log', 'reset', null, null, 1)`)
       return head()
     }
 
-    it('a request that names no change or two', async () => {
+    it('a request that specifies no change, or two', async () => {
       for (const body of [
         {},
         { position: 1, name: 'a' },
@@ -749,7 +749,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       expect(report.errors[0]?.hint).to.match(/^A Postgres restore/)
     })
 
-    it('another change that has got the position of a dropped one, if the request has the digest @slow', async () => {
+    it('a different change that now has the position of a dropped one, if the request has the digest @slow', async () => {
       const applyPort = async (port: string) =>
         (await ask('POST', '/config/apply', { files: filesOf(shop.replace('8080', port)) })).body
       const { position, digest } = await applyPort('1')
@@ -766,7 +766,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       expect(await undo({ position, digest: other.digest })).to.include({ outcome: 'saved', update: 1 })
     })
 
-    it('a range with a migration, though it takes back the changes before it @slow', async () => {
+    it('a range with a migration, though it reverts the changes before it @slow', async () => {
       const position = await write('PATCH', '/services/orders', { port: 1 })
       const until = await migrate()
       expect(reasons(await undo({ position, until }))[0]).to.include(
@@ -800,7 +800,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       ])
     })
 
-    it('a change of Kong 0.8', async () => {
+    it('a change to Kong 0.8 entities', async () => {
       await run(`insert into consumers (id, username) values (gen_random_uuid(), 'old')`)
       expect(reasons(await undo({ position: await head() }))[0]).to.match(
         /did not change the configuration .* only consumers$/,

@@ -1,4 +1,4 @@
-// A plugin of one's own, for APIs and for routes.
+// Tests a custom plugin, for APIs and for routes.
 import { expect } from 'chai'
 import type { Json, JsonObject } from '../../../../src/base/json.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
@@ -37,7 +37,7 @@ describe('a custom plugin', () => {
   afterEach(() => upstream.stop())
 
   forEachModel((model) => {
-    it('is open once, and gets no unset fields', async () => {
+    it('is opened only once, and gets no unset fields', async () => {
       const gateway = await new TestGateway({ plugins: [noting('noting')] }).start()
       const setup = new ModelSetup(model, gateway, upstream)
       setup.configure('noting', { mark: null, words: ['a ', ''], more: { a: null } })
@@ -50,7 +50,7 @@ describe('a custom plugin', () => {
       expect(open).equal(0)
     })
 
-    it('with the name of a plugin for routes works for APIs alone', async () => {
+    it('works only for APIs if it has the name of a shipped plugin for routes', async () => {
       const gateway = await new TestGateway({ plugins: [noting('request-termination')] }).start()
       new ModelSetup(model, gateway, upstream).configure('request-termination', { status_code: 418 })
       const { status } = await ask(gateway.port, '/', { headers: ['Host', 'test'] })

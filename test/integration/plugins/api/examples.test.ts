@@ -1,4 +1,4 @@
-// The plugins that docs/reference/writing-plugins.md links to, as their author tries them, and on a
+// The plugins that docs/reference/writing-plugins.md links to, as their author would test them, and on a
 // datastore.
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'

@@ -65,7 +65,7 @@ describe('Admin routes of plugins', () => {
     })
   })
 
-  it('keeps requests without a token, from foreign pages or with a malformed body from the handler', async () => {
+  it('does not call the handler for requests without a token, from other origins, or with a malformed body', async () => {
     const post = { method: 'POST', body: '{', headers: { 'content-type': 'application/json' } }
     const responses = await Promise.all([
       fetch(`${admin.origin}/echo/empty`),
@@ -75,7 +75,7 @@ describe('Admin routes of plugins', () => {
     expect(responses.map(({ status }) => status)).deep.equal([401, 403, 400])
   })
 
-  it('sends a status without a body, a refusal, and a 500 without the text of the error', async () => {
+  it('sends a status without a body, a rejection, and a 500 without the text of the error', async () => {
     const [empty, refused, broken] = [
       await ask('/echo/empty'),
       await ask('/echo/refused'),
@@ -89,7 +89,7 @@ describe('Admin routes of plugins', () => {
     ])
   })
 
-  it('describes them in a valid specification @slow', async () => {
+  it('describes plugin routes in a valid specification @slow', async () => {
     const specification = JSON.parse(await (await ask('/openapi.json')).text())
     const { summary, parameters, responses } = specification.paths['/echo/{word}'].post
     expect([summary, parameters[0].name]).deep.equal(['A route', 'word'])
@@ -97,7 +97,7 @@ describe('Admin routes of plugins', () => {
     expect(await new Validator().validate(specification)).deep.equal({ valid: true })
   })
 
-  it('serves them on a bench, which is a cluster of one node', async () => {
+  it('serves plugin routes on the plugin test bench, which is a cluster of one node', async () => {
     const asking = route('get', '/echo', async (_, { askAll }) => ({
       status: 200,
       body: (await askAll('twice', { n: 2 })).answers,
@@ -112,7 +112,7 @@ describe('Admin routes of plugins', () => {
     expect((await bench.admin('GET', '/echo')).body).deep.equal({ 'gw-1': 4 })
   })
 
-  it('leaves /end-requests to a plugin, for which it was free in 0.3.0', async () => {
+  it('lets a plugin keep /end-requests, since that path was free in 0.3.0', async () => {
     const started = await start(route('post', '/end-requests', () => ({ status: 202 })))
     try {
       const init = { method: 'POST', headers: { 'kong-admin-token': token } }
@@ -122,7 +122,7 @@ describe('Admin routes of plugins', () => {
     }
   })
 
-  it('refuses a route whose requests could be meant for another', async () => {
+  it('rejects a plugin route whose requests could also match another route', async () => {
     for (const [routes, said] of [
       [[route('post', '/health')], 'POST /health collides with GET /health of Troop'],
       [[route('get', '/endpoints')], 'collides with GET /endpoints of Troop'],
@@ -136,7 +136,7 @@ describe('Admin routes of plugins', () => {
     }
   })
 
-  it('refuses a plugin with a malformed route or metric', () => {
+  it('rejects a plugin with a malformed route or metric', () => {
     const metric = { name: 'echoes_total', help: 'Echoes.', labels: [] }
     for (const [parts, said] of [
       [{ adminRoutes: [{ ...route('get', '/echo'), method: 'GET' }] }, 'the method must be one of get'],

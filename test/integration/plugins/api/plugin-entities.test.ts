@@ -94,7 +94,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
   const fileOf = (consumers: string) => `_format_version: "3.0"\nconsumers: ${consumers}`
   const cards = async () => (await ask('GET', '/door-cards')).body.data
 
-  it('has rows below their consumer and for all, with generated values, hashes and tags', async () => {
+  it('serves rows under their consumer and at the top level, with generated values, hashes and tags', async () => {
     const { status, body: made } = await ask('POST', '/consumers/bob/card', { pin: '1234', tags: ['blue'] })
     expect([status, made.pin]).to.deep.equal([201, hash('sha256', '1234')])
     expect(made.code).to.match(/^c-[0-9a-f]{8}$/)
@@ -104,7 +104,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     expect((await ask('PATCH', `/door-cards/${made.id}`, { code: 'new' })).body).to.include({ pin: made.pin })
   })
 
-  it('refuses what the field table refuses, and a value that is taken', async () => {
+  it('rejects values that violate the field table, and duplicate values', async () => {
     await ask('POST', '/consumers/bob/card', { code: 'one', door: 'front' })
     const answers = [
       await ask('POST', '/consumers/bob/card', { door: 'No 1' }),
@@ -120,7 +120,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     ])
   })
 
-  it('lists them beside the shipped credentials, without the rows that plugins issue', async () => {
+  it('lists them along with the shipped credentials, without the rows that plugins issue', async () => {
     const { data } = (await ask('GET', '/schemas/consumers/credentials')).body
     expect(data.map(({ name }: JsonObject) => name)).to.have.members([
       'acls',
@@ -207,7 +207,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     ])
   })
 
-  it('counts the issued rows of fifty pruned consumers, and says that others can have some @slow', async () => {
+  it('counts the issued rows of fifty pruned consumers, and notes that other consumers may have some too @slow', async () => {
     await ask('POST', '/consumers/bob/visits', {})
     await apply(fileOf(JSON.stringify(Array.from({ length: 59 }, (_, n) => ({ username: `user-${n}` })))))
     const { warnings } = await planPruning(fileOf('[{username: ann}]'))
@@ -215,12 +215,12 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     await apply(fileOf('[{username: ann}]'), { prune: true })
   })
 
-  it('refuses a vault reference in a sealed field, whose hash would make its text the secret', async () => {
+  it("rejects a vault reference in a sealed field, since hashing it would make the reference's text the secret", async () => {
     const { status, body } = await ask('POST', '/consumers/bob/card', { pin: '{vault://env/pin}' })
     expect([status, Object.keys(body.fields ?? {})]).to.deep.equal([400, ['pin']])
   })
 
-  it('refuses a placeholder as a secret, whatever the other fields are called', async () => {
+  it('rejects a placeholder as a secret, whatever the other fields are called', async () => {
     const report = await apply(fileOf('[{username: ann, locks: [{seed: "$(SEED)"}]}]'))
     expect(report.outcome).to.equal('refused')
     expect(JSON.stringify(report.errors)).to.include('seed')
@@ -230,14 +230,14 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     expect(maskTable(card.fields, { pin: hash('sha256', '1234') })).to.deep.equal({ pin: '******' })
   })
 
-  it('does not call a row by its secret alias where a plan shows a reference to it', async () => {
+  it('does not label a row with its secret alias where a plan shows a reference to it', async () => {
     const { body: made } = await ask('POST', '/consumers/bob/card', { code: 'sesame' })
     const report = await apply(fileOf(`[{username: bob, locks: [{card: ${made.id}}]}]`))
     expect(report).to.include({ outcome: 'saved', create: 1 })
     expect(JSON.stringify(report)).not.to.include('sesame')
   })
 
-  it('takes rows that no plan has along when their consumer gets another id @slow', async () => {
+  it('moves rows that are in no plan along with their consumer when it gets another id @slow', async () => {
     const { body: made } = await ask('POST', '/consumers/bob/visits', {})
     const id = '00000000-0000-4000-8000-000000000002'
     expect(await apply(fileOf(`[{username: bob, id: ${id}}]`))).to.include({ outcome: 'saved', delete: 0 })
@@ -251,7 +251,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     expect(pluginTypes([plugin]).at(-1)).to.deep.include({ name: 'notes', entities: [] })
   })
 
-  it('refuses an entity that the model has already, or that lacks a common field', () => {
+  it('rejects an entity that the model has already, or that lacks a common field', () => {
     const plugin = definePlugin({ name: 'twin', entities: [{ ...card, name: 'routes' }], phases: {} })
     expect(() => joinPlugins(shippedParts, [{ name: 'twin', plugin }])).to.throw(
       'an entity named routes already exists',

@@ -17,7 +17,7 @@ import { ask } from '../../../support/proxy/raw-http.ts'
 import { root } from '../../../support/sources.ts'
 
 describe('the plugin interface', () => {
-  describe('the example regions', () => {
+  describe('the example plugin "regions"', () => {
     const service = createServer({ key: certificateKey, cert: certificate }, (request, response) =>
       response.end(request.url === '/?address=127.0.0.1' ? 'north\n' : 'elsewhere'),
     )
@@ -40,7 +40,7 @@ describe('the plugin interface', () => {
       }
     }
 
-    it("calls a service that the node's authority vouches for, and keeps the result for a later phase", async () => {
+    it("calls a service whose certificate the node's CA has signed, and keeps the result for a later phase", async () => {
       expect(await regionsWith(certificate)).to.deep.equal({
         status: 200,
         forClient: 'north',
@@ -48,7 +48,7 @@ describe('the plugin interface', () => {
       })
     })
 
-    it('does not trust a service with an unknown authority', async () => {
+    it('does not trust a service with an unknown CA', async () => {
       expect(await regionsWith(undefined)).to.deep.equal({
         status: 503,
         forClient: undefined,
@@ -73,7 +73,7 @@ describe('the plugin interface', () => {
         access(request, config) {
           request.verifiedJwt = 'token'
           request.recordEdits = [(record) => Object.assign(record, { edited: true })]
-          // A bench lacks these members, so only the compiler checks them.
+          // The plugin test bench lacks these members, so only the compiler checks them.
           void [host.responseCache?.clear, host.writeLines, host.hasUpstream?.('a'), host.lua?.isEnabled]
           void [host.verifiesLogReceivers, host.traceSamplingRate]
           return { status: 200, body: { word: config.word, hasTables: Array.isArray(host.tables) } }

@@ -1,4 +1,4 @@
-// Each plugin for routes lets a request pass and refuses one, over each protocol that clients use.
+// Each plugin for routes lets a request pass and rejects one, over each protocol that clients use.
 import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -33,7 +33,7 @@ import { until } from '../../../support/wait.ts'
 interface Receivers {
   /** Approves requests with `Authorization`. */
   readonly judge: string
-  /** Calls the token `good` active. */
+  /** Reports the token `good` as active. */
   readonly issuer: string
   /** Host and port. */
   readonly tcp: JsonObject
@@ -44,17 +44,17 @@ interface Receivers {
   readonly directory: number
 }
 
-/** A request, and what its response has: status, headers as `name: value` and body. */
+/** A request and its expected response: the status, headers as `name: value`, and the body. */
 type Exchange = readonly [status: number, shown: RegExp, request?: RawRequest & { readonly target?: string }]
 
 interface Case {
   readonly config?: JsonObject | ((at: Receivers) => JsonObject)
-  /** The plugin refuses no request itself: key-auth does, and the plugin treats the refusal, too. */
+  /** The plugin rejects no request itself. key-auth does, and the plugin also handles that rejection. */
   readonly isBehindKey?: true
   readonly isForAllRoutes?: true
   readonly passes: Exchange
   readonly refused: Exchange
-  /** What its receiver gets for the two requests. */
+  /** The data that the plugin's receiver gets for the two requests. */
   readonly sends?: readonly RegExp[]
 }
 
@@ -62,7 +62,7 @@ const withKey = { headers: ['apikey', 'bob'] }
 const post = (body: string | Buffer, ...headers: string[]) => ({ method: 'POST', headers, body })
 const grpcMessage = Buffer.from('\0\0\0\0\x05hello')
 
-/** @param config  of a plugin that tells a receiver about requests */
+/** @param config  the configuration of a plugin that reports requests to a receiver */
 function observer(config: Case['config'] = {}, sends?: readonly RegExp[]): Case {
   const isBehindKey = true
   return {
@@ -357,7 +357,7 @@ function signedWebhook(body: string): string[] {
 }
 
 /** Accepts binds with the password `secret`. */
-function answerBind(request: Buffer): Buffer {
+function respondToBind(request: Buffer): Buffer {
   const code = request.includes('secret') ? 0 : 49
   const result = [element(0x0a, Buffer.from([code])), text(''), text('')]
   return element(0x30, integer(request[4] as number), element(0x61, ...result))
@@ -382,7 +382,7 @@ for (const [title, send] of Object.entries(protocols))
     let gateway: TestGateway
     let session: ClientHttp2Session
     let upstream: Upstream
-    /** Says how much a response uses of a limit, as the request wishes. */
+    /** Reports how much of a limit a response uses, as the request specifies. */
     let metered: Upstream
     let collector: Upstream
     let judge: Upstream
@@ -419,7 +419,7 @@ for (const [title, send] of Object.entries(protocols))
         udp: { host: '127.0.0.1', port: udp.port },
         tcp: { host: '127.0.0.1', port: await listen((bytes) => void received.push(bytes)) },
         issuer: issuer.url,
-        directory: await listen((bytes, reply) => reply(answerBind(bytes))),
+        directory: await listen((bytes, reply) => reply(respondToBind(bytes))),
       }
       gateway = await new TestGateway({ trustedIps: ['127.0.0.1'] }).start()
       session = openHttp2(gateway.tlsPort)
@@ -443,7 +443,7 @@ for (const [title, send] of Object.entries(protocols))
       await rm(folder, { recursive: true, force: true })
     })
 
-    /** Stands in for the program of that name, so that nothing reaches the syslog of this machine. */
+    /** A fake of the program of that name, so that nothing reaches the syslog of this machine. */
     async function installLogger(): Promise<void> {
       const program = join(folder, 'logger')
       await writeFile(program, `#!/bin/sh\nexec /bin/cat >> '${folder}/syslog'\n`)
@@ -496,7 +496,7 @@ for (const [title, send] of Object.entries(protocols))
     }
 
     for (const [name, { passes, refused, sends = [] }] of Object.entries(cases))
-      it(`${name} lets a request pass, and one is refused`, async () => {
+      it(`${name} admits one request, and another request is rejected`, async () => {
         for (const [status, shown, { target = '/', headers = [], ...request } = {}] of [passes, refused]) {
           const response = await send({ gateway, session }, target, {
             ...request,
@@ -511,12 +511,12 @@ for (const [title, send] of Object.entries(protocols))
       })
   })
 
-describe('the cases of plugins for routes', () => {
-  it('are for all plugins', () => {
+describe('the test cases of plugins for routes', () => {
+  it('cover all plugins', () => {
     expect(Object.keys(cases)).have.members(gatewayPlugins.map(({ name }) => name))
   })
 
-  it("have the statuses of Kong's first successful and first refused response", function () {
+  it("have the statuses of Kong's first successful and first rejected response", function () {
     const file = requireContract(this, 'v3/recordings/plugins.jsonl')
     const recorded = readFileSync(file, 'utf8')
       .split('\n')

@@ -1,4 +1,5 @@
-// Calls of plugins to servers that hang: they end with their clients, and have a bound.
+// Tests plugin calls to servers that hang. A call is cancelled when its client disconnects, and the number of
+// open calls is limited.
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
@@ -50,7 +51,7 @@ describe('calls of plugins to a server that hangs', () => {
   const connectedClients = () => new ProxyCounters(plugin.gateway.counters).get('active')
   const times = <T>(length: number, act: (i: number) => T) => Array.from({ length }, (_, i) => act(i))
 
-  /** Sends a request, and returns a function by which its client leaves. */
+  /** Sends a request, and returns a function that disconnects its client. */
   function visit(...headers: string[]): () => void {
     const { answer, abandon } = begin(plugin.gateway.port, '/', { headers: ['Host', 'test', ...headers] })
     answer.catch(() => undefined)
@@ -67,7 +68,7 @@ describe('calls of plugins to a server that hangs', () => {
 
   const httpCall = () => `require("resty.http").new():request_uri("http://127.0.0.1:${port}")`
 
-  /** Opens as many calls as the server may hold, and returns the functions by which their clients leave. */
+  /** Opens as many calls as the server may hold, and returns the functions that disconnect their clients. */
   async function reachBound(): Promise<(() => void)[]> {
     const clients = times(4, () => visit())
     await eventually(() => expect(sockets.size).equal(4))
@@ -77,14 +78,14 @@ describe('calls of plugins to a server that hangs', () => {
     return clients
   }
 
-  it('get 503 at the bound, and end with their clients, for forward-auth', async () => {
+  it('get 503 at the concurrency limit, and are cancelled when their clients disconnect, for forward-auth', async () => {
     await start('forward-auth', { uri: `http://127.0.0.1:${port}` })
     for (const leave of await reachBound()) leave()
     await eventually(() => expect(sockets.size).equal(0))
     await expectNoTrace()
   })
 
-  it('get 503 at the bound, even if Lua catches errors @slow', async () => {
+  it('get 503 at the concurrency limit, even if Lua catches errors @slow', async () => {
     await start('pre-function', { access: [`pcall(function() ${httpCall()} end)`] })
     for (const leave of await reachBound()) leave()
     await eventually(() => expect(connectedClients()).equal(0))
@@ -92,7 +93,7 @@ describe('calls of plugins to a server that hangs', () => {
     await expectNoTrace()
   })
 
-  it('leave room for the calls to another server', async () => {
+  it('do not block calls to another server', async () => {
     await start('forward-auth', { uri: `http://127.0.0.1:${port}` })
     times(6, () => visit())
     await until(() => counts().callsRefused === 2)
@@ -105,7 +106,7 @@ describe('calls of plugins to a server that hangs', () => {
     }
   })
 
-  it('outlast their client in Lua, whose code goes on and releases its lock', async () => {
+  it('continue in Lua after their client disconnects, so that the code can release its lock', async () => {
     const code = `
       local isLocked = false
       return function()
@@ -131,7 +132,7 @@ describe('calls of plugins to a server that hangs', () => {
       await start('ldap-auth', { ...directory, timeout: 1000 }, 100)
     })
 
-    it('leave the queue with their clients', async () => {
+    it('are removed from the queue when their clients disconnect', async () => {
       const clients = times(20, (i) => visit(...login(i)))
       await until(() => counts().callsOpen === 20)
       for (const leave of clients) leave()
@@ -147,7 +148,7 @@ describe('calls of plugins to a server that hangs', () => {
     })
   })
 
-  it('end at the timeout if Redis drips its reply, and the request counts as uncounted @slow', async () => {
+  it('time out if Redis sends its reply very slowly, and the request is recorded as uncounted @slow', async () => {
     server.on('connection', (socket) =>
       socket.on('data', (data) => socket.write(data.includes('eval') ? '*' : '+OK\r\n')),
     )
@@ -165,7 +166,7 @@ describe('calls of plugins to a server that hangs', () => {
     expect([(await response).status, counts().uncountedRequests]).deep.equal([200, 1])
   })
 
-  it('end an introspection with the last client that shares it @slow', async () => {
+  it('cancel an introspection when the last client that shares it disconnects @slow', async () => {
     const issuer = await new ScriptedIssuer().start()
     const calls: IncomingMessage[] = []
     issuer.intercept = (request) =>

@@ -59,7 +59,7 @@ describe('plugin loader', () => {
     expect(await names('key-auth', 'file-log')).deep.equal(shipped)
   })
 
-  it('names a plugin that is not installed [contract 125]', async () => {
+  it('reports a plugin that is not installed [contract 125]', async () => {
     for (const custom of [['not-there'], ['./good.mjs', 'not-there'], ['./not-there.mjs']]) {
       const error = await failure(...custom)
       expect(codeOf(error)).equal('plugin-not-installed')
@@ -69,15 +69,15 @@ describe('plugin loader', () => {
     }
   })
 
-  it('loads a plugin that has members of its own under the names of later additions', async () => {
+  it('loads a plugin whose own members have names that the plugin API added later', async () => {
     expect(await names('./own.mjs')).deep.equal([...shipped, 'own'])
   })
 
-  it('says how to write a path that is read as the name of a package', async () => {
+  it('explains how to write a path that was mistaken for a package name', async () => {
     expect(await failure('good.mjs')).to.include({ hint: 'write ./good.mjs: paths start with ./ or /' })
   })
 
-  it('names a broken plugin with the cause @slow', async () => {
+  it('reports a broken plugin with the cause @slow', async () => {
     for (const [name, cause] of [
       ['./throws.mjs', 'no such luck'],
       ['./imports.mjs', 'not-there-either'],

@@ -35,7 +35,7 @@ describe('the header name x_team in a configuration', () => {
     expect([headers.x_team, JSON.parse(body).headers.x_team]).deep.equal(['a', 'a'])
   })
 
-  it('lets proxy-cache keep responses apart by both spellings', async () => {
+  it('lets proxy-cache separate cached responses by both spellings', async () => {
     await start('proxy-cache', { strategy: 'memory', vary_headers: ['x_team'] })
     const responses = [await send('a'), await send('b'), await send('a', 'x_team', 'b'), await send('a')]
     expect(new Set(responses.map(({ headers }) => headers['x-cache-key'])).size).equal(3)

@@ -21,7 +21,7 @@ const budgets = [
   { reservableBytes: 1e9, freeBytes: 1e9 },
 ]
 
-describe('a body that does not fit into the memory of a guard', () => {
+describe('a body that does not fit into memory, at a security plugin', () => {
   let releases: AsyncDisposableStack
   let memory: FixedMemory
   let clock: ManualClock
@@ -131,7 +131,7 @@ describe('a body that does not fit into the memory of a guard', () => {
     expect((await expectRejected(() => post(prompt))).body).to.equal('{"prompt":"Say hi"}')
   })
 
-  describe("as a model's answer", () => {
+  describe("as a model's completion", () => {
     const original = json({ secret: 'original' })
     let model: MockProvider
 

@@ -1,4 +1,4 @@
-// The carrier of datagrams by itself, with a clock that the test moves.
+// Tests the UDP sender in isolation, with a clock that the test moves.
 import { expect } from 'chai'
 import { NotSent } from '../../../../src/plugins/kit/logging/record-queue.ts'
 import { UdpSender } from '../../../../src/plugins/kit/logging/udp-sender.ts'
@@ -39,7 +39,7 @@ describe('UDP sender', () => {
     expect(await receiver.first(1)).deep.equal(['a\né\nc'])
   })
 
-  it("gives up a name that can't be resolved in time", async () => {
+  it("gives up on a host name that can't be resolved in time", async () => {
     const failed = failure(carrier.send(['a']))
     clock.advance(1000)
     expect(await failed)

@@ -122,7 +122,7 @@ describe('Lua in the background', () => {
       await expectMessages(['tick false', 'tick false', 'tick true'], 60_000)
     })
 
-    it('takes only timers without a delay during a stop, and flushes their entries', async () => {
+    it('accepts only timers without a delay during shutdown, and flushes their entries', async () => {
       await run(`ngx.timer.at(1e9, function(premature)
         kong.log.inspect(premature, ngx.worker.exiting(), ngx.timer.at(1, hang))
         ngx.timer.at(0, function(early)
@@ -133,7 +133,7 @@ describe('Lua in the background', () => {
       await expectMessages(['true true nil process exiting', '[false]'])
     })
 
-    it('ends the timers at a reload while a request is open, and still takes the record of that request', async () => {
+    it("cancels the timers at a reload while a request is open, and still accepts that request's log record", async () => {
       await startMine()
       await lua.add('pre-function', { log: [`${prelude} Queue.enqueue({ name = "q" }, show, nil, "late")`] })
       const arrived = Promise.withResolvers<() => void>()
@@ -147,14 +147,14 @@ describe('Lua in the background', () => {
       await expectMessages(['tick true', '["late"]'], 10_000)
     })
 
-    it('stops in spite of a timer that hangs, which cannot wait again', async () => {
+    it('shuts down despite a hanging timer, which is not allowed to wait again', async () => {
       await run('ngx.timer.at(0, function() hang() print((pcall(hang))) end)')
       await stop()
       expect(lua.errors.join()).to.include('did not finish in time')
       await expectMessages(['false'], 50_000)
     })
 
-    it('bounds the timers of each plugin, and runs those of others', async () => {
+    it('limits the number of timers of each plugin, and runs those of others', async () => {
       await run(`local refusal
         for i = 1, 4097 do refusal = select(2, ngx.timer.at(i <= 260 and 0 or 1e6, hang)) end
         kong.log.inspect(ngx.timer.running_count(), ngx.timer.pending_count(), refusal)`)
@@ -178,14 +178,14 @@ describe('Lua in the background', () => {
       expect([messages(), lua.errors]).to.deep.equal([['before'], []])
     })
 
-    it('ends an endless loop, and repeats its timer', async () => {
+    it('aborts an endless loop, and runs its recurring timer again', async () => {
       await run('ngx.timer.every(1, function() print("run") while true do end end)')
       await expectMessages(['run', 'run'], 1000)
       await stop()
       expect(lua.errors.join()).to.include('more than 1000000 instructions')
     })
 
-    it('ends the timers of a runtime that is replaced', async () => {
+    it('cancels the timers of a runtime that is replaced', async () => {
       await startMine()
       await lua.send()
       await run('kept = { ("x"):rep(2 ^ 20) } for i = 2, 99 do kept[i] = kept[1] .. i end')
@@ -224,7 +224,7 @@ describe('Lua in the background', () => {
       await expectMessages(['falsetrue', 'falsefalse', 'truefalse', '[2,3]'], 1000)
     })
 
-    it('takes new options once it is empty', async () => {
+    it('applies new options once it is empty', async () => {
       await run(`local function add(_, size)
           for i = 1, size do Queue.enqueue({ name = "q", max_batch_size = size }, show, nil, i) end
         end
@@ -233,7 +233,7 @@ describe('Lua in the background', () => {
       await expectMessages(['[1]', '[1,2]'], 1000)
     })
 
-    it('bounds the bytes of all queues, and still serves a short one', async () => {
+    it('limits the total bytes of all queues, and still serves a short queue', async () => {
       await start({ bounds: { instructions: 1e7, memoryBytes: 2 ** 24, cpuMs: 60_000 } })
       await run(`local entry, refusal = { ("x"):rep(2 ^ 20) }
         for i = 1, 16 do refusal = select(2, Queue.enqueue({ name = "q" .. i % 2 }, hang, nil, entry)) end
@@ -241,7 +241,7 @@ describe('Lua in the background', () => {
       await expectMessages(['["the queues of the plugin hold more than lua.memory_max"]'])
     })
 
-    it('stops in spite of a handler that hangs, and reports the loss without the name', async () => {
+    it("shuts down despite a hanging handler, and reports the lost entries without the queue's name", async () => {
       await run('for i = 1, 3 do Queue.enqueue({ name = "secret", log_tag = "tag" }, hang, nil, i) end')
       await stop()
       expect(lua.gateway.lines.find(({ fields }) => fields.dropped)?.fields).to.include({
@@ -251,7 +251,7 @@ describe('Lua in the background', () => {
     })
   })
 
-  it('names the fault of a wrong call', async () => {
+  it('reports what is wrong with an invalid call', async () => {
     const faults = {
       'ngx.timer.at(-1, hang)': 'must be 0 or more',
       'ngx.timer.at("soon", hang)': 'number expected',
@@ -272,7 +272,7 @@ describe('Lua in the background', () => {
     for (const [index, fault] of Object.values(faults).entries()) expect(messages()[index]).to.include(fault)
   })
 
-  it('has the latencies and the tries in the ngx.ctx of log', async () => {
+  it('provides the latencies and the tries in ngx.ctx in the log phase', async () => {
     await run(
       `local ctx, data = ngx.ctx, ngx.ctx.balancer_data
       kong.log.set_serialize_value("seen", {
@@ -293,12 +293,12 @@ describe('Lua in the background', () => {
   })
 
   for (const phase of ['header_filter', 'log'])
-    it(`has the address of the upstream in ${phase}`, async () => {
+    it(`provides the upstream address in ${phase}`, async () => {
       await run('print(ngx.var.upstream_addr)', phase)
       await expectMessages([`127.0.0.1:${lua.upstream.port}`])
     })
 
-  it('has the sizes of both messages in log', async () => {
+  it('provides the request and response sizes in the log phase', async () => {
     await run(
       `local record, var = kong.log.serialize(), ngx.var
       print(var.request_length / record.request.size, var.bytes_sent / record.response.size, var.ssl_client_v_end)`,
@@ -312,7 +312,7 @@ describe('Lua in the background', () => {
     ['require "resty.http"', 'add it to the lua.modules setting', true],
     ['return 1', 'disabled on this node by the lua.enabled setting', false],
   ] as const) {
-    it(`gives code in the sandbox only the rights of a snippet: ${code}`, async () => {
+    it(`gives code in the sandbox only the permissions of a snippet: ${code}`, async () => {
       await startMine({ modules: [], isEnabled })
       expect((await lua.send('/', ['code', code])).body).to.include(result)
     })

@@ -1,4 +1,4 @@
-// Guards in Lua that look consumers up and cache them, as jwt-keycloak does.
+// Lua security plugins that look consumers up and cache them, as jwt-keycloak does.
 import type { ServerResponse } from 'node:http'
 import { expect } from 'chai'
 import { LuaGateway, luaOptions } from '../../../support/plugins/lua-gateway.ts'
@@ -43,7 +43,7 @@ describe('consumers in Lua', () => {
     get_bulk: 'return cache:get_bulk({ key, false, find, false, n = 1 })[1]',
     renew: 'return cache:get(key) or cache:renew(key, nil, find)',
   }))
-    it(`sees at once that a consumer came and went, which it caches by ${way}`, async () => {
+    it(`immediately sees a consumer's creation and deletion if it caches the consumer by ${way}`, async () => {
       await handleWith(code)
       expect(await answer()).to.equal('nil')
       addConsumer()
@@ -52,7 +52,7 @@ describe('consumers in Lua', () => {
       expect(await answer()).to.equal('nil')
     })
 
-  it('keeps an entry without a lookup, also within one that has a lookup', async () => {
+  it('keeps a cache entry that depends on no lookup, also if it is loaded within an entry that does', async () => {
     await handleWith(`return cache:get(key, nil, function()
       find()
       return (cache:get(key .. "inner", nil, kong.request.get_path))
@@ -62,7 +62,7 @@ describe('consumers in Lua', () => {
     expect(await answer('/second')).to.equal('/first')
   })
 
-  it('judges each of the loads that overlap by its own lookups', async () => {
+  it('tracks the lookups of each overlapping cache load separately', async () => {
     addConsumer()
     await handleWith(`local path = kong.request.get_path()
       return cache:get(key .. path, nil, function()
@@ -91,12 +91,12 @@ describe('consumers in Lua', () => {
     ['require "ssl.https"', 'add it to the lua.modules setting'],
     ['ngx.var.session_secret = ("x"):rep(5000)', 'up to 4096 bytes'],
   ])
-    it(`refuses ${call}`, async () => {
+    it(`rejects ${call}`, async () => {
       await handleWith(`return pcall(function() ${call} end)`)
       expect(await answer()).to.include(message)
     })
 
-  it("warns that a snippet's handler of events is never called", async () => {
+  it("warns that a snippet's event handler is never called", async () => {
     await handleWith(`kong.worker_events.register(find, "crud", "consumers")
       require("ngx.errlog").raw_log(ngx.ERR, "done")`)
     await answer()

@@ -32,14 +32,14 @@ describe('Lua in the fields of plugins', () => {
   }
 
   for (const [template, text] of luaTemplates)
-    it(`makes ${text} of ${template}`, async () => expect(await render(template)).to.equal(text))
+    it(`renders ${template} as ${text}`, async () => expect(await render(template)).to.equal(text))
 
   it('gives a template the values that a snippet has shared', async () => {
     await bench.configure('pre-function', { access: ['kong.ctx.shared.team = "red"'] })
     expect(await render('$(shared.team)')).to.equal('red')
   })
 
-  it("gives a template the groups of the route's path", async () => {
+  it("gives a template the capture groups of the route's path", async () => {
     await bench.admin('PATCH', '/routes/bench', { paths: ['~/(?<first>a)', '/'] })
     expect(await render('$(uri_captures.first:rep(2) .. uri_captures[1])')).to.equal('aaa')
   })
@@ -52,12 +52,12 @@ describe('Lua in the fields of plugins', () => {
     expect([await render('$(shared.n)'), await render('$(shared.n)')]).to.deep.equal(['1', '1'])
   })
 
-  it('keeps the result of a template from leaving the path', async () => {
+  it('does not let the result of a template escape the path', async () => {
     await bench.configure('request-transformer', { replace: { uri: '/v2/$(("."):rep(2))' } })
     expect((await send()).status).to.equal(400)
   })
 
-  it('answers 500 for a template that fails', async () => {
+  it('responds with 500 for a template that fails', async () => {
     await bench.configure('request-transformer', withTemplate('$(headers.none + 1)'))
     expect((await send()).status).to.equal(500)
   })

@@ -1,4 +1,4 @@
-// Lua that guards a route in Kong must guard it here too.
+// Lua that protects a route in Kong must protect it here too.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -27,7 +27,7 @@ const handler = `
     end,
   }`
 
-describe('guards in Lua', () => {
+describe('security plugins in Lua', () => {
   let lua: LuaGateway
   let folder: string
   const clock = new BenchClock()
@@ -57,7 +57,7 @@ describe('guards in Lua', () => {
   const pre = (...access: string[]) => lua.add('pre-function', { access })
   const statusOf = async (...request: Parameters<LuaGateway['send']>) => (await lua.send(...request)).status
 
-  describe('that name the caller', () => {
+  describe('that identify the caller', () => {
     for (const source of [
       'kong.ctx.shared.authenticated_groups = { "bad" }',
       'kong.ctx.shared.authenticated_groups = { "bad" }; ngx.ctx.authenticated_groups = { "staff" }',
@@ -85,8 +85,8 @@ describe('guards in Lua', () => {
       expect((await lua.send()).body).to.equal('staffstaff\n')
     })
 
-    it('make up a consumer whose id is no UUID, which is in no group', async () => {
-      // Postgres would refuse the lookup, so this row must not be found.
+    it('can make up a consumer whose id is not a UUID, and which is in no group', async () => {
+      // Postgres would reject the lookup, so this row must not be found.
       lua.gateway.add('acls', { consumer: 'ext-1', group: 'staff' })
       await pre('kong.client.authenticate({ id = "ext-1" }, { id = "x" })')
       await lua.add('acl', { allow: ['staff'] })
@@ -106,7 +106,7 @@ describe('guards in Lua', () => {
     })
   })
 
-  it('see a header in every spelling that a service may take for it', async () => {
+  it('see a header in every spelling that a service may treat as the same header', async () => {
     await pre(
       'if kong.request.get_header("X-Is-Internal") and ngx.var.http_x_is_internal then ngx.exit(403) end',
     )
@@ -132,7 +132,7 @@ describe('guards in Lua', () => {
     expect(await cachedAfter(10_001, 'own=d&v=2')).to.equal('d 1')
   })
 
-  it('keep the environment and the globals of plugins from snippets', async () => {
+  it('hide the environment and the globals of plugins from snippets', async () => {
     lua.use('mine')
     await lua.add('post-function', {
       access: ['ngx.req.set_header("X-Seen", tostring(left_behind or _G.left_behind or os.getenv))'],
@@ -174,14 +174,14 @@ describe('guards in Lua', () => {
     }
   })
 
-  it('name the coding of a response that they replace', async () => {
+  it('set the Content-Encoding of a response that they replace', async () => {
     await lua.add('pre-function', {
       header_filter: ['kong.response.exit(200, "x", { ["Content-Encoding"] = "br" })'],
     })
     expect((await lua.send()).headers['content-encoding']).to.equal('br')
   })
 
-  it('end a request whose body inflates beyond the bound', async () => {
+  it('fail a request whose decompressed body exceeds the limit', async () => {
     await pre('pcall(require("kong.tools.gzip").inflate_gzip, kong.request.get_raw_body())')
     const post = (bytes: number) => statusOf('/', [], { method: 'POST', body: gzipSync(Buffer.alloc(bytes)) })
     expect([await post(100_000), await post(100_001)]).to.deep.equal([200, 500])
@@ -205,7 +205,7 @@ describe('guards in Lua', () => {
       ])
     })
 
-  describe('in the phase response', () => {
+  describe('in the response phase', () => {
     beforeEach(() => lua.use('mine'))
 
     for (const [method, status] of [
@@ -224,7 +224,7 @@ describe('guards in Lua', () => {
       expect(await lua.send('/?exit=1')).to.include({ status: 200, body: 'replaced' })
     })
 
-    it("read the request's body, and let one pass that is too large to keep", async () => {
+    it("read the request's body, and let a body pass that is too large to buffer", async () => {
       const sent = async (body: string | string[]) =>
         (await lua.send('/', [], { method: 'POST', body })).headers['x-sent']
       expect(await sent('abc')).to.equal('abc')

@@ -1,4 +1,5 @@
-// What only installed Lua plugins have: files, credentials, and the names of shipped plugins.
+// Tests features that only installed Lua plugins have, and snippets lack: files, credentials, and the names
+// of shipped plugins.
 import { createHmac } from 'node:crypto'
 import { mkdtemp, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -13,7 +14,7 @@ import { startBench } from '../../../../src/testing/testing.ts'
 import { writeLuaPlugin } from '../../../support/plugins/lua-folder.ts'
 import { LuaGateway } from '../../../support/plugins/lua-gateway.ts'
 
-/** Answers with the results of the code in its configuration. */
+/** Responds with the results of the code in its configuration. */
 const runner = `local db, open = kong.db.keyauth_credentials, io.open
   function Plugin:access(conf)
     local results = table.pack(pcall(assert(load(conf.key))))
@@ -58,7 +59,7 @@ describe('an installed Lua plugin', () => {
       jwt_secrets: 'key',
       oauth2_credentials: 'client_id',
     }))
-      it(`of ${entity}, and sees through kong.cache that one came and went`, async () => {
+      it(`of ${entity}, and sees through kong.cache when one is created and deleted`, async () => {
         const find = `local db = kong.db.${entity}
           local row = kong.cache:get(db:cache_key("ä"), nil, db.select_by_${field}, db, "ä")
           return row and db:select({ id = row.id }).consumer.id`
@@ -96,7 +97,7 @@ describe('an installed Lua plugin', () => {
       expect([set.body, unset.status, unused.body]).to.deep.equal(['hush', 503, 'nil'])
     })
 
-    it('or answers 503 if they are unknown, in spite of pcall and kong.cache', async () => {
+    it('or responds with 503 if they cannot be looked up, despite pcall and kong.cache', async () => {
       const db = 'local db = kong.db.keyauth_credentials'
       const restore = lua.gateway.catalog.makeUnreachable()
       const { status } = await send(`${db} return kong.cache:get("k", nil, db.select_by_key, db, "k")`)
@@ -129,7 +130,7 @@ describe('an installed Lua plugin', () => {
     })
   })
 
-  it('masks a cache hit in the phase response', async () => {
+  it('can rewrite a cache hit in the response phase', async () => {
     const code = `function Plugin:response()
       kong.response.exit(200, (kong.service.response.get_raw_body():gsub("%d", "*")))
     end`
@@ -172,7 +173,7 @@ describe('an installed Lua plugin', () => {
     expect(lua.gateway.lines.map(({ fields }) => fields.message)).to.include('old (deprecated after 3.0)')
   })
 
-  describe('keeps its files and credentials from a snippet', () => {
+  describe('hides its files and credentials from a snippet', () => {
     /** Passes the secrets through the functions and tables that a snippet might watch. */
     const handling = () => `local cjson, shared = require "cjson", kong.ctx.shared
       local text = io.open("${file}"):read()
@@ -245,7 +246,7 @@ describe('an installed Lua plugin', () => {
       expect(await run(code)).to.equal('nil|nil|nil')
     })
 
-    it('and still shares tables of the request, arrays and string methods with it', async () => {
+    it('and still shares request tables, arrays and string methods with the snippet', async () => {
       const code = `function string.twice(text) return text .. text end
         kong.ctx.shared.word, kong.ctx.shared.list = ("a"):twice(), setmetatable({}, require("cjson").array_mt)`
       await lua.add('pre-function', { access: [code] })
@@ -254,7 +255,7 @@ describe('an installed Lua plugin', () => {
       ).to.equal('aa|[]')
     })
 
-    it('and the check of a snippet says so', () => {
+    it('and the static check of a snippet reports that', () => {
       expect(warnOfLua('return io.open("a")')).to.include('only installed plugins can read files')
       expect(warnOfLua('return kong.db.jwt_secrets')).to.include(
         'only installed plugins can read credentials',
@@ -262,7 +263,7 @@ describe('an installed Lua plugin', () => {
     })
   })
 
-  it('has no findings for these names', async () => {
+  it('gets no static check warnings for these names', async () => {
     const code = `return io.lines, require("io").open("a", "rb"), kong.db.acls:each_for_consumer(), _KONG._VERSION,
       kong.db.jwt_secrets:select_by_key(), require("resty.hmac").ALGOS.MD5, require "inspect", require "kong.deprecation"`
     const folder = await writeLuaPlugin(dir, 'checked', `function Plugin:access() ${code} end`)
@@ -276,7 +277,7 @@ describe('an installed Lua plugin', () => {
     end`
 
     for (const name of ['key-auth', 'redirect'])
-      it(`replaces ${name} if its path says so, and the credentials stay`, async () => {
+      it(`replaces ${name} if its path requests that, and the credentials remain`, async () => {
         const folder = await writeLuaPlugin(dir, name, own)
         const entry = (await loadPlugins([`replace:${folder}`], undefined)).slice(-1)
         const bench = await startBench({ plugins: entry, routes: true })
@@ -291,7 +292,7 @@ describe('an installed Lua plugin', () => {
         }
       })
 
-    it('is refused with the remedy otherwise, and only Lua can replace', async () => {
+    it('is otherwise rejected with a hint, and only a Lua plugin can replace a shipped one', async () => {
       const folder = await writeLuaPlugin(dir, 'acl', '')
       expect(await loadPlugins([folder], undefined).catch(describeError)).to.include(
         `write replace:${folder}`,

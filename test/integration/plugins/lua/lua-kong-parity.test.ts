@@ -60,7 +60,7 @@ describe("the details of Kong's PDK", () => {
   ]
 
   describe('in kong.request', () => {
-    it('give the host without a final dot', async () => {
+    it('give the host without a trailing dot', async () => {
       await access('ngx.say(kong.request.get_host(), " ", kong.request.get_forwarded_host())')
       const { body } = await ask(lua.gateway.port, '/', { headers: ['Host', 'Test.:80'] })
       expect(body).to.equal('test test\n')
@@ -71,7 +71,7 @@ describe("the details of Kong's PDK", () => {
       expect(await resultsOf(source)).to.deep.equal(['inner'])
     })
 
-    it('join the lines of Cookie', async () => {
+    it('join repeated Cookie headers', async () => {
       const request: Request = ['/', ['Cookie', 'a=1', 'Cookie', 'b=2']]
       expect(await resultsOf('return kong.request.get_header("Cookie")', request)).to.deep.equal(['a=1; b=2'])
     })
@@ -82,7 +82,7 @@ describe("the details of Kong's PDK", () => {
       expect(await resultsOf(source)).to.deep.equal([[], null])
     })
 
-    it('show a guard a body above the size that the call names, and warn of it', async () => {
+    it('give a security plugin a body above the size that its call specifies, and warn about that', async () => {
       const source = 'return #kong.request.get_raw_body(10), kong.request.get_body(nil, nil, 10).role'
       const padded = posting('application/json', '{"role":"admin"}'.padEnd(9000))
       expect(await resultsOf(source, padded)).to.deep.equal([9000, 'admin'])
@@ -136,7 +136,7 @@ describe("the details of Kong's PDK", () => {
     })
     after(() => behind?.stop())
 
-    it('give the public port of the listener if the proxy names no port', async () => {
+    it('give the public port of the listener if the proxy sends no port', async () => {
       expect(await resultsOf('return kong.request.get_forwarded_port()', [], behind)).to.deep.equal([443])
     })
 
@@ -159,7 +159,7 @@ describe("the details of Kong's PDK", () => {
   })
 
   describe('in kong.service.request', () => {
-    it("pass on no untrusted client's X-Forwarded-Host with the headers that they copy or add", async () => {
+    it("do not forward an untrusted client's X-Forwarded-Host among the headers that Lua copies or adds", async () => {
       for (const [call, host] of [
         ['set_headers(kong.request.get_headers())', 'test'],
         ['add_header("X-Forwarded-Host", "own")', 'own'],
@@ -171,7 +171,7 @@ describe("the details of Kong's PDK", () => {
       }
     })
 
-    it('send a value of their own although an untrusted client has sent the same', async () => {
+    it('send a value that Lua has set although an untrusted client has sent the same value', async () => {
       await access('kong.service.request.set_headers({ ["x-forwarded-proto"] = "https", ["x-own"] = "1" })')
       const { headers } = await lua.forwarded('/', ['X-Forwarded-Proto', 'https'])
       expect(headers['x-forwarded-proto']).to.equal('https')
@@ -197,7 +197,7 @@ describe("the details of Kong's PDK", () => {
       expect((await lua.send()).headers.location).to.equal('/new')
     })
 
-    it('write an error in the type that the call names', async () => {
+    it('write an error in the content type that the call specifies', async () => {
       const source = 'kong.response.error(494, nil, { ["Content-Type"] = "text/plain" })'
       for (const phase of ['access', 'header_filter']) {
         lua.reset()
@@ -208,12 +208,12 @@ describe("the details of Kong's PDK", () => {
       }
     })
 
-    it('write an error of header_filter in the type that the client accepts', async () => {
+    it('write an error of header_filter in the content type that the client accepts', async () => {
       await lua.add('pre-function', { header_filter: ['kong.response.error(403, "<")'] })
       expect((await lua.send('/', ['Accept', 'text/html'])).body).to.contain('<p>&#60;.</p>')
     })
 
-    it('give the source exit once Lua has replaced the response', async () => {
+    it('report "exit" as the response\'s source once Lua has replaced the response', async () => {
       await lua.add('pre-function', { header_filter: ['kong.response.exit(403)'] })
       await lua.add('post-function', {
         header_filter: ['ngx.header.seen = kong.response.get_source() .. kong.service.response.get_status()'],
@@ -221,7 +221,7 @@ describe("the details of Kong's PDK", () => {
       expect((await lua.send()).headers.seen).to.equal('exit200')
     })
 
-    it('name no coding beside a body that the gateway has decompressed', async () => {
+    it('report no Content-Encoding for a body that the gateway has decompressed', async () => {
       lua.upstream.answer = (_, response) =>
         void response.writeHead(200, { 'Content-Encoding': 'gzip' }).end(gzipSync('plain'))
       await lua.add('pre-function', {
@@ -254,7 +254,7 @@ describe("the details of Kong's PDK", () => {
         expect((await lua.recordOf()).found).to.equal(consumer)
       })
 
-      it(`say in ${phase} that they cannot load a consumer for a request that was refused before any Lua`, async () => {
+      it(`report in ${phase} that they cannot load a consumer for a request that was rejected before any Lua`, async () => {
         await lua.add('key-auth', {})
         await lua.add('post-function', { [phase]: [loading] })
         expect((await lua.recordOf()).found).to.contain('cannot load a consumer')
@@ -284,7 +284,7 @@ describe("the details of Kong's PDK", () => {
       expect(headers.seen).to.equal('No active route found')
     })
 
-    it("let code ask a route's sets by value, and name the workspace", async () => {
+    it("let code index a route's sets by value, and expose the workspace", async () => {
       const service = lua.route.service as string
       lua.gateway.add('routes', { service, hosts: ['test'], paths: ['/sets'], protocols: ['http', 'https'] })
       const source = `
@@ -320,7 +320,7 @@ describe("the details of Kong's PDK", () => {
     })
   })
 
-  it("show plugins a snippet's changes of the table kong", async () => {
+  it("show plugins a snippet's changes to the global kong table", async () => {
     await access(`
       local get_method = kong.request.get_method
       kong.extra = 1
@@ -333,7 +333,7 @@ describe("the details of Kong's PDK", () => {
     expect((await lua.forwarded()).headers['x-plugin']).to.equal('OWN1')
   })
 
-  describe('that public reports about Kong concern', () => {
+  describe('that public bug reports about Kong mention', () => {
     // https://github.com/Kong/kong/issues/4141
     it('keep the message of a 503', async () => {
       await access('kong.response.exit(503, { message = "Scheduled Maintenance" })')
@@ -354,7 +354,7 @@ describe("the details of Kong's PDK", () => {
     })
 
     // https://github.com/Kong/kong/issues/9016
-    it('leave If-Match to the service if a plugin has the phase response', async () => {
+    it('leave If-Match to the service if a plugin has a response phase', async () => {
       lua.use('mine')
       const { status, headers } = await lua.send('/?empty=1', ['If-Match', '22'])
       expect([status, headers['x-ran']]).to.deep.equal([200, 'yes'])

@@ -1,4 +1,4 @@
-// The life of a Lua plugin between requests: its start, `configure`, and the memory of its timers.
+// The lifecycle of a Lua plugin between requests: its start, `configure`, and the memory of its timers.
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -15,11 +15,11 @@ import { banList, keyList, timerLogger, writeLuaPlugin } from '../../../support/
 import { LuaGateway } from '../../../support/plugins/lua-gateway.ts'
 import { until } from '../../../support/wait.ts'
 
-describe('the life of a Lua plugin', () => {
+describe('the lifecycle of a Lua plugin', () => {
   let dir: string
   let clock: ManualClock
   let lua: LuaGateway
-  /** Serves the ban list and receives logs. It answers only when a test says so. */
+  /** Serves the ban list and receives logs. It responds only when a test allows it. */
   let server: Upstream
   let held: ServerResponse[]
 
@@ -79,13 +79,13 @@ describe('the life of a Lua plugin', () => {
   }
 
   describe('at its start', () => {
-    it('runs without a request, a configuration or a phase for requests', async () => {
+    it('runs without a request, a configuration or a request phase', async () => {
       await start({ beat: 'function Plugin:init_worker() ngx.timer.every(1, print, " beat") end' })
       await pass(1000)
       expect(messages()).to.deep.equal(['false beat'])
     })
 
-    it('holds the first requests until its list is loaded', async () => {
+    it('delays the first requests until its list is loaded', async () => {
       await start({ ban: banList(server.url) })
       lua.use('ban')
       const [eve, ann] = [await waiting('eve'), await waiting('ann')]
@@ -93,7 +93,7 @@ describe('the life of a Lua plugin', () => {
       expect([await eve.status, await ann.status]).to.deep.equal([403, 200])
     })
 
-    it('answers 503 once the wait has run out, until the list is loaded', async () => {
+    it('responds with 503 once the wait has timed out, until the list is loaded', async () => {
       await start({ ban: banList(server.url) })
       lua.use('ban')
       const first = await waiting('eve')
@@ -106,7 +106,7 @@ describe('the life of a Lua plugin', () => {
       expect(await statusOf('eve')).to.equal(403)
     })
 
-    it('takes a timer that repeats its call and still runs after the wait for a loop', async () => {
+    it('treats a timer as a polling loop if it repeats its call and still runs after the wait', async () => {
       await start({ ban: banList(server.url).replace(/banned = assert.*body/, 'while true do $& end') })
       lua.use('ban')
       const [eve, ann] = [await waiting('eve'), await waiting('ann')]
@@ -117,7 +117,7 @@ describe('the life of a Lua plugin', () => {
       expect(sentences()).to.include('a startup timer keeps running').and.not.include('not ready')
     })
 
-    it('answers 503 for a minute while a timer waits for another call than its first', async () => {
+    it('responds with 503 for a minute while a timer waits for a call other than its first', async () => {
       const token = `local client = require("resty.http").new() client:request_uri("${server.url}/token")`
       const watch = `client:set_timeout(600000) banned = client:request_uri("${server.url}/list").body`
       await start({ ban: banList(server.url).replace(/banned = assert.*body/, `${token} ${watch}`) })
@@ -130,7 +130,7 @@ describe('the life of a Lua plugin', () => {
       expect(await statusOf('ann')).to.equal(200)
     })
 
-    it('answers 503 until the first call of a loop has ended, however late', async () => {
+    it('responds with 503 until the first call of a loop has ended, however late', async () => {
       await start({ ban: banList(server.url).replace(/banned = assert.*body/, 'while true do $& end') })
       lua.use('ban')
       await untilLoading()
@@ -141,7 +141,7 @@ describe('the life of a Lua plugin', () => {
       expect(await statusOf('eve')).to.equal(403)
     })
 
-    it("logs a failed timer, after which the manual's guard fails closed until it has its list", async () => {
+    it("logs a failed timer, after which the manual's example plugin fails closed until it has its list", async () => {
       const page = await readFile(
         new URL('../../../../docs/reference/lua-plugins.md', import.meta.url),
         'utf8',
@@ -169,7 +169,7 @@ describe('the life of a Lua plugin', () => {
       expect(sentences()).to.include('a startup timer began a long sleep')
     })
 
-    it('holds no request for a plugin that only logs', async () => {
+    it('delays no request for a plugin that only logs', async () => {
       await start({ slow: banList(server.url).replace('Plugin:access', 'Plugin:log') })
       lua.use('slow')
       expect(await statusOf('ann')).to.equal(200)
@@ -206,7 +206,7 @@ describe('the life of a Lua plugin', () => {
       expect(await first.status).to.equal(403)
     })
 
-    it('answers 503 while init_worker fails, and tries it again', async () => {
+    it('responds with 503 while init_worker fails, and tries it again', async () => {
       await start({
         shaky: `function Plugin:init_worker() tries = (tries or 0) + 1 assert(tries > 1) end
           function Plugin:access() end`,
@@ -218,7 +218,7 @@ describe('the life of a Lua plugin', () => {
       expect(await statusOf('ann')).to.equal(200)
     })
 
-    it('starts again without a request when Lua is replaced, and holds requests again', async () => {
+    it('starts again without a request when the Lua runtime is replaced, and delays requests again', async () => {
       await start({
         ban: banList(server.url),
         leak: `function Plugin:init_worker()
@@ -271,7 +271,7 @@ describe('the life of a Lua plugin', () => {
       expect(await lua.send('/?apikey=k')).to.include({ status: 200, body: 'own' })
     })
 
-    it('gets changes without a request and before its timers, nil at the end, and no other changes', async () => {
+    it('gets changes without a request and before its timers run, nil after the last configuration is removed, and no unrelated changes', async () => {
       await start({
         keys: `function Plugin:configure(all) print(all and #all) end
           function Plugin:init_worker() ngx.timer.at(0.1, print, " timer") end`,
@@ -285,7 +285,7 @@ describe('the life of a Lua plugin', () => {
       expect(messages()).to.deep.equal(['nil', '1', 'nil', 'false timer'])
     })
 
-    it('answers 503 while configure fails, unless the configuration is fault tolerant', async () => {
+    it('responds with 503 while configure fails, unless the configuration is fault tolerant', async () => {
       await start({ keys: keyList })
       const own = add('a')
       const invalid = add('invalid', { route: otherId })
@@ -298,7 +298,7 @@ describe('the life of a Lua plugin', () => {
       expect(await answer()).to.equal('a')
     })
 
-    it('starts a request over whose configuration was replaced while it waited', async () => {
+    it('restarts a request whose configuration was replaced while it waited', async () => {
       const gate = Promise.withResolvers<undefined>()
       const slow = definePlugin({ name: 'slow', priority: 9, phases: { access: () => gate.promise } })
       await start(
@@ -321,7 +321,7 @@ describe('the life of a Lua plugin', () => {
       expect(await request.status).to.equal(403)
     })
 
-    it('fails alone if its configurations do not fit into the memory @slow', async () => {
+    it('fails without affecting other plugins if its configurations do not fit into the memory @slow', async () => {
       await start({ keys: 'function Plugin:configure() end function Plugin:access() end' })
       add('a')
       const rows = Array.from({ length: 1000 }, (_, i) => add(`${i}`.padEnd(25_000), { consumer: `c${i}` }))
@@ -381,7 +381,7 @@ describe('the life of a Lua plugin', () => {
           await pass(0)
         }
         await pass(1000)
-        // Garbage makes the runtime meet its limit, and check how much is in use.
+        // Garbage makes the runtime reach its memory limit, and check how much is in use.
         await lua.add('pre-function', { access: ['for i = 1, 64 do local _ = ("x"):rep(1e6) .. i end'] })
         await lua.send()
         expect((await lua.send()).headers.count).to.equal(String(requests + 2))

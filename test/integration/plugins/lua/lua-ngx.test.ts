@@ -1,5 +1,5 @@
-// The expected values are those of nginx with lua-nginx-module, except where docs/reference/lua.md names a
-// difference.
+// The expected values are those of nginx with lua-nginx-module, except where docs/reference/lua.md documents
+// a difference.
 import { Agent } from 'node:http'
 import { expect } from 'chai'
 import type { Json } from '../../../../src/base/json.ts'
@@ -18,7 +18,7 @@ describe("nginx's functions for Lua", () => {
   const access = (source: string) => lua.add('pre-function', { access: [source] })
   const posting = { method: 'POST', body: 'p=1&q=2' }
 
-  /** Answers with the results of the last statement as JSON, or with the error. */
+  /** Responds with the results of the last statement as JSON, or with the error. */
   const answering = (source: string) => `
     local results = table.pack(pcall(function() ${source.includes('return ') ? '' : 'return'} ${source} end))
     for i = 1, results.n do if results[i] == nil then results[i] = ngx.null end end
@@ -83,7 +83,7 @@ describe("nginx's functions for Lua", () => {
       expect(JSON.parse(body)).to.deep.equal(results)
     })
 
-  it('number connections and their requests, apart from those of other workers', async () => {
+  it('number connections and their requests, without collisions with other workers', async () => {
     await access('ngx.print(ngx.var.connection, " ", ngx.var.connection_requests)')
     const agent = new Agent({ keepAlive: true, maxSockets: 1 })
     try {
@@ -105,7 +105,7 @@ describe("nginx's functions for Lua", () => {
     expect([body, (await lua.send()).body]).to.deep.equal(['named.test', 'nil'])
   })
 
-  it('keep a discarded body from the service, unless Lua has read it', async () => {
+  it('do not send a discarded body to the service, unless Lua has read it', async () => {
     await access('if ngx.var.arg_read then ngx.req.read_body() end ngx.req.discard_body()')
     expect((await lua.forwarded('/', [], posting)).body).to.equal('')
     expect((await lua.forwarded('/?read=1', [], posting)).body).to.equal(posting.body)
@@ -127,24 +127,24 @@ describe("nginx's functions for Lua", () => {
     expect((await lua.forwarded()).method).to.equal('GET')
   })
 
-  it('take the status of a redirect as a text', async () => {
+  it('accept a redirect status as a string', async () => {
     await access('ngx.redirect("/there", "301")')
     expect((await lua.send()).status).to.equal(301)
   })
 
-  it('print gaps, and send no empty value and one Content-Type of a list', async () => {
+  it('print the nil entries of a table, send no empty header value, and send only one Content-Type of a list', async () => {
     await access(`ngx.header.content_type = { "a/b", "c/d" } ngx.header.x_list = { "a", "" }
       ngx.print({ 1, nil, 3 }) ngx.print(" ", ngx.status)`)
     const { body, headers } = await lua.send()
     expect([body, headers['content-type'], headers['x-list']]).to.deep.equal(['1nil3 200', 'c/d', 'a'])
   })
 
-  it('go on when the status is set after the head has gone', async () => {
+  it('continue if the status is set after the headers were sent', async () => {
     await lua.add('pre-function', { body_filter: ['ngx.status = 500'] })
     expect((await lua.forwarded()).method).to.equal('GET')
   })
 
-  it("drop the service's headers when header_filter refuses its response", async () => {
+  it("drop the service's headers when header_filter rejects its response", async () => {
     lua.upstream.answer = (_, response) =>
       void response.writeHead(200, { 'Set-Cookie': 'session=1', 'Cache-Control': 'max-age=60' }).end('secret')
     await lua.add('pre-function', { header_filter: ['ngx.header.x_reason = "mine" ngx.exit(403)'] })
@@ -155,7 +155,7 @@ describe("nginx's functions for Lua", () => {
       .and.not.to.have.any.keys('set-cookie', 'cache-control')
   })
 
-  it('log once that a call gets less than in nginx', async () => {
+  it('log once that a call does less than it does in nginx', async () => {
     await lua.add('pre-function', {
       header_filter: ['ngx.req.get_headers(0, true) ngx.req.get_body_data() return ngx.var.request_body'],
     })
@@ -170,7 +170,7 @@ describe("nginx's functions for Lua", () => {
 })
 
 describe('Lua runtimes that have been replaced', () => {
-  it('keep the tables of open requests, but only the latest three do @slow', async () => {
+  it('keep the tables of open requests, but only in the three most recent runtimes @slow', async () => {
     const opened = Promise.withResolvers<undefined>()
     let arrived = Promise.withResolvers<void>()
     const access = () => {

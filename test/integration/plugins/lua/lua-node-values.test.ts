@@ -14,7 +14,7 @@ import { chain, chainKey, rootCertificate, rsaCertificateKey } from '../../../su
 import { LuaGateway } from '../../../support/plugins/lua-gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
 
-/** Lua that runs the request's body, and answers with its results. */
+/** Lua that runs the request's body, and responds with its results. */
 const evaluation = `
   local values = table.pack(select(2, pcall(assert(load(kong.request.get_raw_body())))))
   for i = 1, values.n do values[i] = tostring(values[i]) end
@@ -158,7 +158,7 @@ describe('the values of the node in Lua @slow', () => {
       else expect(await run(code)).to.match(result)
     })
 
-  it('lets a snippet read what a reference can read, and nothing else of the environment', async () => {
+  it('lets a snippet read the environment variables that a vault reference can read, and no others', async () => {
     lua.use('eval')
     await lua.add('pre-function', { access: [evaluation] })
     expect(await run('return kong.vault.get("{vault://mine/json/id}")')).to.equal('7')
@@ -169,7 +169,7 @@ describe('the values of the node in Lua @slow', () => {
     expect(await run('return require("resty.template").process("{{type(kong.vault)}}")')).to.equal('nil')
   })
 
-  it('keeps the keyring from a snippet that replaces a function of a plugin', async () => {
+  it('hides the keyring from a snippet that replaces a function of a plugin', async () => {
     lua.use('eval')
     const patch = `local get_path = kong.request.get_path
       kong.request.get_path = function()
@@ -217,7 +217,7 @@ describe('the values of the node in Lua @slow', () => {
     ])
   })
 
-  it("gives the client's certificates once the handshake asks for them", async () => {
+  it("gives the client's certificates once the handshake requests them", async () => {
     lua.use('eval')
     const code = 'return kong.client.tls.get_full_client_certificate_chain() or "none"'
     const pair = { cert: chain, key: chainKey }
@@ -248,7 +248,7 @@ describe('the values of the node in Lua @slow', () => {
     expect(body).to.equal(`nil | nil | ${signature.toString('base64')}`)
   })
 
-  it("logs a plugin's verdict on the client", async () => {
+  it("logs a plugin's verification result for the client certificate", async () => {
     const access = ['kong.client.tls.set_client_verify("FAILED:old")']
     await lua.add('pre-function', { access })
     await sendTls('')

@@ -19,8 +19,8 @@ describe("Kong's functions for Lua", () => {
   const access = (source: string, on = lua) => on.add('post-function', { access: [source] })
 
   /**
-   * Lua that answers with the results of `source` as JSON. It is an expression, unless it begins with `local`
-   * or a new line.
+   * Lua that responds with the results of `source` as JSON. It is an expression, unless it begins with
+   * `local` or a new line.
    */
   const answering = (source: string) => `
     local results = table.pack(pcall(function() ${/^(local |\n)/.test(source) ? '' : 'return'} ${source} end))
@@ -209,7 +209,7 @@ describe("Kong's functions for Lua", () => {
       expect(headers).not.to.have.any.keys('x-old', 'x-other')
     })
 
-    it("have nginx's names too", async () => {
+    it("are also available under nginx's names", async () => {
       await access(
         "ngx.req.set_method(ngx.HTTP_POST); ngx.var.upstream_uri = '/x'; ngx.req.set_uri_args('a=b c'); ngx.req.set_body_data('é')",
       )
@@ -262,7 +262,7 @@ describe("Kong's functions for Lua", () => {
       consumer = lua.gateway.add('consumers', { username: 'zoë', custom_id: null }).id as string
     })
 
-    it('show the consumer, the credential and the token that jwt has found', async () => {
+    it('show the consumer, the credential and the token that jwt has authenticated', async () => {
       lua.gateway.add('jwt_secrets', { consumer, key: 'app', secret: 's', algorithm: 'HS256' })
       const token = signedToken({ iss: 'app' }, 's')
       await lua.add('jwt', {})
@@ -307,7 +307,7 @@ describe("Kong's functions for Lua", () => {
       expect(lua.gateway.lines[0]?.fields).to.include({ phase: 'access', route: lua.route.id })
     })
 
-    it('change the record of one request, also for loggers that run earlier', async () => {
+    it('change the log record of one request, also for loggers that run earlier', async () => {
       await access(`
         if not ngx.var.arg_edit then return end
         kong.log.set_serialize_value('route.name', 'other')
@@ -321,7 +321,7 @@ describe("Kong's functions for Lua", () => {
       expect(await lua.recordOf('/')).to.nested.include({ 'route.name': 'all' })
     })
 
-    it('read the record', async () => {
+    it('read the log record', async () => {
       await lua.add('pre-function', {
         log: ['kong.log.set_serialize_value("seen", kong.log.serialize().request.uri .. ngx.status)'],
       })
@@ -425,7 +425,7 @@ describe("Kong's functions for Lua", () => {
       expect(await resultsOf(source, '/?v=new')).to.deep.equal(['new', 'new'])
     })
 
-    it('keep a value invalid when ngx.shared overflows', async () => {
+    it('keep an invalidated value invalid when ngx.shared overflows', async () => {
       const source = `
         kong.cache:get('revoked', nil, function() return 'old' end)
         kong.cache:invalidate('revoked')

@@ -1,4 +1,4 @@
-// Plugins in Lua: their folders, their schemas, and the check of what they use.
+// Plugins in Lua: their folders, their schemas, and the static check of the functions that they use.
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -113,7 +113,7 @@ describe('a plugin in Lua', () => {
 
   const load = async (folder: string) => (await loadPlugins([folder], undefined)).at(-1) as Plugin
 
-  describe('with files that have the names of modules of Troop', () => {
+  describe("with files that are named like Troop's built-in modules", () => {
     async function answerOf(expression: string, files: Files): Promise<string> {
       const tree = await write({
         ...files,
@@ -131,7 +131,7 @@ describe('a plugin in Lua', () => {
       }
     }
 
-    it('gets its own for the modules that 0.6.0 lacked', async () => {
+    it('loads its own files for the modules that 0.6.0 lacked', async () => {
       const names = [
         'ffi-zlib',
         'ltn12',
@@ -149,12 +149,12 @@ describe('a plugin in Lua', () => {
       expect(await answerOf(expression, Object.fromEntries(files))).to.equal(names.join(''))
     })
 
-    it('does not change the modules that those of Troop require', async () => {
+    it("does not replace the modules that Troop's own modules require", async () => {
       const expression = 'require("ltn12"), (select(2, require("socket.http").request("nowhere")))'
       expect(await answerOf(expression, { 'ltn12.lua': 'return "own, "' })).to.equal('own, bad uri: nowhere')
     })
 
-    it('gets those of Troop for older modules, and for originals that call C', async () => {
+    it("loads Troop's version of older modules, and of originals that call C", async () => {
       const files = { 'cjson.lua': 'return {}', 'resty/openssl.lua': 'local ffi = require "ffi"' }
       const expression = 'require("cjson").encode(require("resty.openssl").get_fips_mode())'
       expect(await answerOf(expression, files)).to.equal('false')
@@ -196,11 +196,11 @@ describe('a plugin in Lua', () => {
       expect(await answer()).to.include({ before: 'nil', store: 'a jar' })
     })
 
-    it('has a dictionary for keys, but none for verdicts on tokens', async () => {
+    it('has a shared dictionary for keys, but none for token validation results', async () => {
       expect(await answer()).to.include({ keys: 'table', verdicts: 'nil' })
     })
 
-    it('has no findings for the further stores of sessions', async () => {
+    it('gets no static check warnings for the other session stores', async () => {
       expect((await checkLuaPlugin(folder)).findings).to.deep.equal([])
     })
   })
@@ -217,7 +217,7 @@ describe('a plugin in Lua', () => {
     const validate = (config: JsonObject, more = {}) =>
       bench.admin('POST', '/schemas/plugins/validate', { name: 'Team_stamp', config, ...more })
 
-    it('gets the defaults of its schema, and takes former names of fields', async () => {
+    it('gets the defaults of its schema, and accepts previous field names', async () => {
       expect((await bench.configure('Team_stamp', { squad: 'blau' })).config).to.deep.equal({
         header: 'X-Team',
         team: 'blau',
@@ -258,13 +258,13 @@ describe('a plugin in Lua', () => {
       [{ other: 1 }, 'config.other: unknown field'],
     ]
     for (const [config, message] of refusals)
-      it(`refuses ${JSON.stringify(config)}`, async () => {
+      it(`rejects ${JSON.stringify(config)}`, async () => {
         const { status, body } = await validate(config)
         expect(status).to.equal(400)
         expect(body.message).to.include(message)
       })
 
-    it('refuses a consumer if its schema says so', async () => {
+    it('cannot be configured for a consumer if its schema forbids that', async () => {
       const { id = null } = await bench.consumer('ann')
       expect((await validate({}, { consumer: { id } })).body.fields).to.have.keys('consumer')
     })
@@ -278,7 +278,7 @@ describe('a plugin in Lua', () => {
       expect(await (await bench.fetch('/', { method: 'POST' })).text()).to.include('{"first":"GET"}')
     })
 
-    it('has configure called with each new configuration, which names its row', async () => {
+    it('has configure called with each new configuration, which identifies its row', async () => {
       for (const _ of [1, 2]) {
         const { id, route } = await bench.configure('Team_stamp', {})
         expect((await bench.fetch('/')).headers.get('x-row')).to.equal(`${id} ${(route as JsonObject).id}`)
@@ -300,7 +300,7 @@ describe('a plugin in Lua', () => {
       await bench.admin('DELETE', `/plugins/${guard.id}`)
     })
 
-    it('is refused for an API', async () => {
+    it('is rejected for an API', async () => {
       const old = await startBench({ plugins: [plugin] })
       const error = await old.configure('Team_stamp').catch(describeError)
       await old.stop()
@@ -393,7 +393,7 @@ describe('a plugin in Lua', () => {
       .and.not.include('hush')
   })
 
-  it('keeps the masks of the shipped plugin that it replaces, but not its role @slow', async () => {
+  it("keeps the secret masks of the shipped plugin that it replaces, but not that plugin's role @slow", async () => {
     const schema = schemaOf('{ realm = { type = "string" } }, { client_secret = { type = "string" } }')
     const folder = await write({ ...plain, 'schema.lua': schema.replace('mine', 'oidc') })
     const plugin = await load(folder)
@@ -403,7 +403,7 @@ describe('a plugin in Lua', () => {
     expect(await load(folder)).to.equal(plugin)
   })
 
-  describe('that is checked', () => {
+  describe('under the static check', () => {
     async function findingsOf(files: Files): Promise<string[]> {
       const folder = await write({ ...plain, ...files })
       const { findings } = await checkLuaPlugin(folder)
@@ -438,7 +438,7 @@ describe('a plugin in Lua', () => {
       ])
     })
 
-    it('has no findings for names of its own, open tables and optional modules', async () => {
+    it('gets no warnings for its own names, open tables and optional modules', async () => {
       const source = `-- kong.db
         function string.trim(text) return text end
         local function run(io, kong) return io.open("kong.db"), kong.db, { debug = 1 } end
@@ -447,7 +447,7 @@ describe('a plugin in Lua', () => {
       expect(await findingsOf({ 'later.lua': source, 'own.lua': 'return {}' })).to.deep.equal([])
     })
 
-    it('has no findings for the members of a library that it tests first', async () => {
+    it('gets no warnings for the members of a library that it tests first', async () => {
       const source = `local str = require "resty.string"
         if str.to_base64 and str.to_hex then return str.to_base64("a") end
         return str.to_base32("a")`

@@ -1,4 +1,4 @@
-// Lua chooses the route in `rewrite`, and answers, for clients of HTTP/2, gRPC and WebSocket.
+// Lua chooses the route in `rewrite`, and responds, for clients of HTTP/2, gRPC and WebSocket.
 import type { ClientHttp2Session } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { status } from '@grpc/grpc-js'
@@ -10,14 +10,14 @@ import { GrpcClient, GrpcServer } from '../../../support/proxy/grpc-server.ts'
 import { connectHttp2, requestHttp2 } from '../../../support/proxy/http2-client.ts'
 import { nextEvent } from '../../../support/wait.ts'
 
-describe('Lua over other protocols than HTTP/1.1', () => {
+describe('Lua over protocols other than HTTP/1.1', () => {
   let lua: LuaGateway
   let grpcServer: GrpcServer
   let grpc: GrpcClient
   let sockets: WebSocketServer
   let session: ClientHttp2Session
 
-  /** The route takes the requests with `X-To: <name>`. */
+  /** The route matches the requests with `X-To: <name>`. */
   function addRoute(name: string, service: Row): void {
     const { id } = lua.gateway.add('services', { name, host: '127.0.0.1', ...service })
     const conditions = { hosts: ['test'], paths: ['/'], headers: { 'x-to': [name] } }
@@ -109,12 +109,12 @@ describe('Lua over other protocols than HTTP/1.1', () => {
       })
     }
 
-    it('gets the status of an answer that Lua has printed', async () => {
+    it('gets the status of a response that Lua has printed', async () => {
       await rewrite('ngx.status = 403; ngx.print("no"); ngx.exit(403)')
       expect(await grpc.one('one', 'hello')).to.include({ code: status.PERMISSION_DENIED, details: 'no' })
     })
 
-    it('gets the bytes of an answer that has the type of gRPC', async () => {
+    it("gets the bytes of a response with gRPC's content type", async () => {
       await rewrite(
         'kong.response.exit(200, "\\0\\0\\0\\0\\1\\255", { ["Content-Type"] = "application/grpc" })',
       )
@@ -153,7 +153,7 @@ describe('Lua over other protocols than HTTP/1.1', () => {
       ['kong.service.request.clear_header("X-To")', 200],
       ['kong.response.exit(403)', 403],
     ] as const)
-      it(`stays closed after ${source}`, async () => {
+      it(`does not open after ${source}`, async () => {
         await rewrite(source)
         const [error] = await nextEvent(open({ 'x-to': 'socket' }), 'error')
         expect(error.message).to.equal(`Unexpected server response: ${answer}`)

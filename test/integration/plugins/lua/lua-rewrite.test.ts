@@ -23,7 +23,7 @@ describe("Lua's phase rewrite", () => {
     },
   })
 
-  /** The upstream's path tells which route has taken a request. */
+  /** The upstream's path shows which route has matched a request. */
   function addRoute(name: string, conditions: Row): void {
     const service = lua.gateway.add('services', {
       name,
@@ -88,7 +88,7 @@ describe("Lua's phase rewrite", () => {
     expect(body).to.equal(`${headers['x-kong-request-id']} all ab\n`)
   })
 
-  it('runs the guards of the route that it has chosen, and ends the request if it fails', async () => {
+  it('runs the security plugins of the route that it has chosen, and ends the request if it fails', async () => {
     await rewrite('assert(not ngx.var.arg_fail); ngx.req.clear_header("X-Internal")')
     await lua.add('key-auth', {})
     expect((await lua.send('/', ['X-Internal', 'yes'])).status).to.equal(401)
@@ -97,7 +97,7 @@ describe("Lua's phase rewrite", () => {
 
   const bearer = { issuer: 'http://127.0.0.1:1', auth_methods: ['bearer'] }
   for (const [guard, config] of Object.entries({ 'key-auth': {}, jwt: {}, 'openid-connect': bearer }))
-    it(`gets no request past ${guard} that was a preflight only before it changed the method`, async () => {
+    it(`lets no request bypass ${guard} if it was a preflight only before rewrite changed its method`, async () => {
       await rewrite('if ngx.var.arg_method then kong.service.request.set_method(ngx.var.arg_method) end')
       await lua.add(guard, { ...config, run_on_preflight: false })
       expect((await lua.send('/', [], { method: 'OPTIONS' })).status).to.equal(200)
@@ -108,7 +108,7 @@ describe("Lua's phase rewrite", () => {
     ['rewrite', 503],
     ['access', 200],
   ] as const)
-    it(`gives ${status} on a route with its own configuration if the global one with ${phase} is unusable`, async () => {
+    it(`responds with ${status} on a route with its own configuration if the global one with ${phase} is unusable`, async () => {
       const config = { certificate: ['return'], [phase]: ['kong.response.exit(403)'] }
       const row = lua.gateway.add('plugins', { name: 'pre-function', config })
       try {
@@ -128,7 +128,7 @@ describe("Lua's phase rewrite", () => {
     expect((await lua.forwarded('/a')).url).to.equal('/put/a')
   })
 
-  it('releases its tables once if an API takes the request, or a route does', async () => {
+  it('releases its tables exactly once, whether an API or a route matches the request', async () => {
     await rewrite('ngx.ctx.seen = true; ngx.req.clear_header("X-Internal")')
     const released: unknown[] = []
     const { release } = CallerTables.prototype
@@ -146,7 +146,7 @@ describe("Lua's phase rewrite", () => {
     }
   })
 
-  it('changes no request that an API takes', async () => {
+  it('changes no request that an API matches', async () => {
     await rewrite(
       'assert(ngx.var.http_x_internal); ngx.req.clear_header("X-Internal"); ngx.req.set_uri_args("q=1")',
     )

@@ -16,7 +16,7 @@ describe("the request's body in the later phases of Lua", () => {
     lua.add('pre-function', { header_filter: [`kong.response.set_header("X-Seen", tostring(${code}))`] })
 
   for (const code of ['ngx.var.request_body', 'ngx.req.get_body_data()', '"a=" .. ngx.req.get_post_args().a'])
-    it(`is given by ${code}, and reaches the service with its length`, async () => {
+    it(`is returned by ${code}, and reaches the service with its length`, async () => {
       await show(code)
       for (const sent of ['a=1', ['a=', '1']]) {
         const { headers, body } = await lua.send('/', [], { ...post, body: sent })
@@ -25,14 +25,14 @@ describe("the request's body in the later phases of Lua", () => {
       }
     })
 
-  it('is the body that plugins have made', async () => {
+  it('is the body that plugins have produced', async () => {
     await show('ngx.var.request_body')
     await lua.add('request-transformer', { add: { body: ['b:2'] } })
     const { headers } = await lua.send('/', ['Content-Type', 'application/x-www-form-urlencoded'], post)
     expect(headers['x-seen']).equal('a=1&b=2')
   })
 
-  it('is nil if it is too large to hold, and the upload passes', async () => {
+  it('is nil if it is too large to buffer, and the upload passes', async () => {
     await show('ngx.var.request_body')
     for (const sent of ['a'.repeat(1001), ['a'.repeat(1000), 'a']]) {
       const { headers, body } = await lua.send('/', [], { ...post, body: sent })

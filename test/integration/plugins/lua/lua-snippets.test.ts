@@ -35,13 +35,13 @@ describe('pre-function and post-function', () => {
   describe('a write', () => {
     const refusalOf = (config: JsonObject) => pre(config).then(() => 'none', String)
 
-    it('refuses Lua that does not compile, with its line', async () => {
+    it('rejects Lua that does not compile, with its line', async () => {
       expect(await refusalOf({ log: ['local a = 1\nif a then\nreturn )'] })).to.contain(
         'error parsing pre-function: line 3:',
       )
     })
 
-    it('refuses a configuration without Lua, and Lua for the handshake', async () => {
+    it('rejects a configuration without Lua, and Lua for the handshake', async () => {
       expect(await refusalOf({})).to.contain('at least one of these fields must be non-empty')
       expect(await refusalOf({ certificate: ['return'] })).to.contain('does not run in the certificate phase')
     })
@@ -69,7 +69,7 @@ describe('pre-function and post-function', () => {
         )
     })
 
-    it('take rewrite from the configuration for all routes alone, also for a request without a route', async () => {
+    it('run rewrite only from the global configuration, also for a request without a route', async () => {
       await lua.add(
         'pre-function',
         { rewrite: ['if ngx.var.uri == "/up" then kong.response.exit(200, "global") end'] },
@@ -145,7 +145,7 @@ describe('pre-function and post-function', () => {
     })
   })
 
-  describe('an answer', () => {
+  describe('a response that Lua sends', () => {
     it('ends the snippet, later snippets and later plugins, also inside pcall', async () => {
       const spoil = 'kong.response.set_header("x-spoiled", 1)'
       await pre({
@@ -188,7 +188,7 @@ describe('pre-function and post-function', () => {
       ['ngx.exit(ngx.OK)', 200, /"method":"GET"/],
     ]
     for (const [source, status, body, headers = {}] of answers)
-      it(`is given by ${source}`, async () => {
+      it(`can be sent by ${source}`, async () => {
         await pre({ access: [source] })
         const response = await lua.send()
         expect(response.status).to.equal(status)
@@ -203,7 +203,7 @@ describe('pre-function and post-function', () => {
   })
 
   describe('the response', () => {
-    it("gets the headers of access beside the upstream's, and on refusals", async () => {
+    it("gets the headers set in access along with the upstream's, also on rejections", async () => {
       lua.upstream.answer = (_, response) => response.setHeader('Set-Cookie', 'theirs=1').end()
       await pre({
         access: [
@@ -239,13 +239,13 @@ describe('pre-function and post-function', () => {
       expect((await lua.send()).body).to.equal('80000é')
     })
 
-    it('goes on, as in nginx, if body_filter sets ngx.header too late', async () => {
+    it('continues, as in nginx, if body_filter sets ngx.header too late', async () => {
       await post({ body_filter: ['ngx.header.content_length = nil'] })
       expect((await lua.forwarded()).url).to.equal('/')
       expect(lua.gateway.lines[0]?.fields.message).to.contain('ngx.header.content_length after the head')
     })
 
-    it('is cut off if body_filter collects more than the bound', async () => {
+    it('is truncated if body_filter collects more than the limit', async () => {
       lua.upstream.answer = (_, response) => response.end('x'.repeat(100_001))
       await post({ body_filter: ['kong.response.get_raw_body()'] })
       expect(await lua.send().catch(() => 'cut')).to.equal('cut')
@@ -258,7 +258,7 @@ describe('pre-function and post-function', () => {
       expect((await lua.send()).body).to.equal('FIRST')
     })
 
-    it('is known as a whole to header_filter and log after enable_buffering', async () => {
+    it('is available in full to header_filter and log after enable_buffering', async () => {
       await pre({
         access: ['kong.service.request.enable_buffering()'],
         header_filter: ['kong.response.exit(201, kong.service.response.get_body().url)'],
@@ -309,7 +309,7 @@ describe('pre-function and post-function', () => {
       ],
     ]
     for (const [config, message] of failures)
-      it(`gives 500, is logged as "${message}", and leaves the next request alone`, async () => {
+      it(`responds with 500, is logged as "${message}", and leaves the next request alone`, async () => {
         await pre(config)
         expect((await lua.send()).status).to.equal(500)
         const { fields } = lua.gateway.lines.find(({ fields }) => fields.error) ?? expect.fail('no line')
@@ -327,7 +327,7 @@ describe('pre-function and post-function', () => {
       expect(lua.gateway.lines.map(({ fields }) => fields.route)).to.deep.equal([lua.route.id, other.id])
     })
 
-    it('leaves a request its tables when another has filled the memory', async () => {
+    it("leaves a request's tables intact when another request has filled the memory", async () => {
       const filling = 'local s = ("x"):rep(1e5) for i = 1, 1e4 do string[i] = s .. i end'
       await pre({ access: [`if ngx.var.arg_fill then ${filling} end kong.ctx.shared.denied = true`] })
       await post({ access: ['if kong.ctx.shared.denied then kong.response.exit(403) end'] })
@@ -337,7 +337,7 @@ describe('pre-function and post-function', () => {
       expect((await lua.send()).status).to.equal(403)
     })
 
-    it('keeps every request from the upstream while lua.enabled is false', async () => {
+    it('lets no request reach the upstream while lua.enabled is false', async () => {
       const off = await LuaGateway.start({ lua: luaOptions({ isEnabled: false }) })
       try {
         await off.add('post-function', { log: ['return'] })
@@ -369,7 +369,7 @@ describe('pre-function and post-function', () => {
     ['POST', 503, 1],
     ['GET', 200, 2],
   ] as const)
-    it(`give ${status} if access runs again and its ${method} has a new nonce`, async () => {
+    it(`respond with ${status} if access runs again and its ${method} has a new nonce`, async () => {
       let asked = 0
       lua.upstream.answer = ({ url }, response) => response.end(url === '/asked' ? String(++asked) : '')
       const options = `{ method = '${method}', headers = { nonce = require('kong.tools.uuid').uuid() } }`

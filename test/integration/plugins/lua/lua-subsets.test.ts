@@ -1,4 +1,4 @@
-// The two subsets of Lua that need no runtime, against the runtime on generated expressions.
+// The two subsets of Lua that need no runtime, compared with the runtime on generated expressions.
 import { json } from 'node:stream/consumers'
 import { expect } from 'chai'
 import fc from 'fast-check'
@@ -128,7 +128,7 @@ const field = fc.oneof(
   joined(oneOf('kong.request', 'kong.response'), '.get_header("', headerName, '")'),
 )
 
-describe('the subsets of Lua', () => {
+describe('the Lua subsets that run without the runtime', () => {
   let bench: Bench
   before(async () => {
     bench = await startBench({ routes: true, print: () => {} })
@@ -206,7 +206,7 @@ describe('the subsets of Lua', () => {
     }
   })
 
-  it('keep Authorization out of a custom field that only names it', async () => {
+  it('keep Authorization out of a custom field that only mentions it', async () => {
     expect(await logged({ mine: 'return kong.request.get_header("authorization")' })).include({
       mine: 'REDACTED',
     })

@@ -1,4 +1,4 @@
-// Plugin servers, with a scripted one. test/clients/plugin-servers.test.ts has real servers and nodes.
+// Tests plugin servers with a scripted fake. test/clients/plugin-servers.test.ts has real servers and nodes.
 import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -58,7 +58,7 @@ describe('a plugin server', () => {
         hosts: ['test'],
         paths: ['/new'],
       })
-    /** Runs before the server's plugin, and makes the request start over once that has ended. */
+    /** Runs before the server's plugin, and makes the request restart once that plugin has finished. */
     const early = definePlugin({
       name: 'early',
       priority: 2000,
@@ -104,7 +104,7 @@ describe('a plugin server', () => {
       ['a response to HEAD', 'card 4111', 'HEAD', 200],
       ['a 204', '', 'GET', 204],
     ] as const)
-      it(`judges ${kind} from the cache in the phase response, and logs it as an exit`, async () => {
+      it(`inspects ${kind} from the cache in the response phase, and logs it as an exit`, async () => {
         const sources: unknown[] = []
         await lua.add('proxy-cache', { strategy: 'memory', response_code: [status] })
         lua.upstream.answer = (_, response) =>
@@ -125,7 +125,7 @@ describe('a plugin server', () => {
       })
 
     for (const name of ['kong.request.get_nothing', 'kong..request.get_path', 'os.exit'])
-      it(`gives 500 for the call ${name}`, async () => {
+      it(`responds with 500 for the call ${name}`, async () => {
         server.script = function* () {
           yield [name]
         }
@@ -138,7 +138,7 @@ describe('a plugin server', () => {
       'sends nonsense': 'c1',
       'announces 4 GB': 'c6ffffffff',
     }))
-      it(`gives 503 without a retry if it ${fault} after a call`, async () => {
+      it(`responds with 503 without a retry if it ${fault} after a call`, async () => {
         let runs = 0
         server.script = function* (phase, _config, socket) {
           if (phase !== 'access') return
@@ -151,12 +151,12 @@ describe('a plugin server', () => {
       })
 
     for (const config of [{ key: '{vault://env/absent}' }, { denied: ['{vault://env/absent}', 'other'] }])
-      it(`gives 503 while a reference in ${Object.keys(config)} has no value`, async () => {
+      it(`responds with 503 while a reference in ${Object.keys(config)} has no value`, async () => {
         lua.gateway.add('plugins', { name: 'scripted', route: lua.route.id as string, config })
         expect([(await lua.send()).status, lua.upstream.requests]).to.deep.equal([503, 0])
       })
 
-    it('answers with undefined, and not with null, for a missing header', async () => {
+    it('receives undefined, and not null, for a missing header', async () => {
       server.script = function* () {
         if ((yield ['kong.request.get_header', 'x-key']) === undefined) yield ['kong.response.exit', 401]
       }
@@ -181,7 +181,7 @@ describe('a plugin server', () => {
       expect(results).to.deep.equal([[], {}, { a: [[]], b: [], c: null }, undefined])
     })
 
-    it('gives 400 for a parsed body that the server could not read', async () => {
+    it('responds with 400 for a parsed body that the server could not read', async () => {
       server.script = function* (phase) {
         if (phase === 'access') yield ['kong.request.get_body', 'application/json']
       }
@@ -191,7 +191,7 @@ describe('a plugin server', () => {
       expect(responses.map(({ status }) => status)).to.deep.equal([400, 400, 200, 200])
     })
 
-    it('gives 500, and no empty text, for a body that was too large to keep', async () => {
+    it('responds with 500, instead of passing an empty string, for a body that was too large to buffer', async () => {
       server.script = function* (phase) {
         if (phase === 'response') yield ['kong.request.get_raw_body']
       }
@@ -205,7 +205,7 @@ describe('a plugin server', () => {
       ['GET', 'kong.router.get_route', { status: 200, runs: 2, passes: 2 }],
       ['POST', 'kong.router.get_route', { status: 503, runs: 1, passes: 1 }],
     ] as const)
-      it(`gives ${outcome.status} for a ${method} that restarts on another route after ${call}`, async () => {
+      it(`responds with ${outcome.status} for a ${method} that restarts on another route after ${call}`, async () => {
         let runs = 0
         lua.gateway.add('plugins', { name: 'late', config: {} })
         server.script = function* (phase) {
@@ -219,7 +219,7 @@ describe('a plugin server', () => {
         if (status === 200) expect(JSON.parse(body).headers['x-run']).to.equal(String(runs))
       })
 
-    it('lets a guard decide again with a nonce that differs after a restart', async () => {
+    it('lets a security plugin decide again if its nonce differs after the request restarts', async () => {
       const nonces: unknown[] = []
       lua.gateway.add('plugins', { name: 'late', config: {} })
       const access = ['kong.service.request.set_header("x-nonce", tostring(math.random()))']
@@ -250,7 +250,7 @@ describe('a plugin server', () => {
         expect(seen[name], name).to.deep.equal([headers[name]])
     })
 
-    it('gives 503 for a request that starts over after the server has failed in the middle of a phase', async () => {
+    it('responds with 503 for a request that restarts after the server has failed in the middle of a phase', async () => {
       let runs = 0
       lua.gateway.add('plugins', { name: 'early', config: {} })
       server.script = function* (phase, _config, socket) {
@@ -289,7 +289,7 @@ describe('a plugin server', () => {
       expect(keysOf(server)).to.deep.equal(['one'])
     })
 
-    it('uses no number of an earlier life', async () => {
+    it('does not reuse an instance id from an earlier server process', async () => {
       await run('a', 'strict')
       await using releases = new AsyncDisposableStack()
       const next = releases.adopt(await new ScriptedServer(join(dir, 'next')).start(), (one) => one.stop())
@@ -300,7 +300,7 @@ describe('a plugin server', () => {
       expect(keysOf(next)).to.deep.equal(['lax', 'strict'])
     })
 
-    it('causes no socket error in a server that answers just after the timeout', async () => {
+    it('causes no socket error in a server that responds just after the timeout', async () => {
       const closed = Promise.withResolvers<Error | null>()
       server.script = function* (_phase, _config, socket) {
         socket.on('close', () => closed.resolve(socket.errored))
@@ -337,13 +337,13 @@ describe('a plugin server', () => {
       fromKong: [],
     })
 
-    it('splits a command at blanks outside of quotes', () => {
+    it('splits a command at spaces outside of quotes', () => {
       expect(
         parsePluginServers({ a: { start: `"/my door" --word='$a b' ''` } }),
       ).to.have.deep.nested.property('value[0].query', ['/my door', '--word=$a b', '', '-dump'])
     })
 
-    it('names the fault of a setting', () => {
+    it('reports what is wrong with an invalid setting', () => {
       const faults = {
         '[a]': 'must map server names',
         '{a: door}': 'a must be a mapping',
@@ -358,7 +358,7 @@ describe('a plugin server', () => {
         expect(parsePluginServers(text)).to.have.property('reason').that.includes(reason)
     })
 
-    it("takes Kong's defaults, and only warns of a command that needs a shell", async () => {
+    it("uses Kong's defaults, and only warns of a command that needs a shell", async () => {
       const env = {
         HOME: dir,
         TROOP_KONG_ENV: 'true',
@@ -372,7 +372,7 @@ describe('a plugin server', () => {
       expect(JSON.stringify(warnings)).to.include('piped.query has an unclosed quote or requires a shell')
     })
 
-    it("names the fault of a query, which is no error for Kong's variables", async () => {
+    it("reports a failing query command, which is not fatal if it comes from Kong's variables", async () => {
       const faults = {
         ENOENT: [join(dir, 'absent')],
         'its query exited with 1': ['false'],
@@ -389,7 +389,7 @@ describe('a plugin server', () => {
       }
     })
 
-    it("reports a plugin that the server has skipped, and a name of Kong's list that no server has", async () => {
+    it("reports a plugin that the server has skipped, and a name in Kong's plugin list that no server has", async () => {
       const reason = 'error loading plugin "two": No module named x'
       const helper = `error loading plugin "helper": module 'helper' has no attribute 'Plugin'`
       const query = ['printf', '%s\n', `WARN - [10:00:00] ${reason}`, helper, JSON.stringify([printed()])]
@@ -409,7 +409,7 @@ describe('a plugin server', () => {
         .with.property('hint', reason)
     })
 
-    it('loads all of its plugins but one whose name a custom plugin has', async () => {
+    it('loads all of its plugins except one whose name a custom plugin has', async () => {
       const path = join(dir, 'door.mjs')
       await writeFile(
         path,

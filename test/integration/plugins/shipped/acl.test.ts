@@ -11,7 +11,7 @@ import { ask, type RawResponse } from '../../../support/proxy/raw-http.ts'
 
 const denied = [403, 'You cannot consume this service']
 
-/** Names the groups of the caller, and a credential if the second header is there. */
+/** Sets the caller's groups, and a credential if the second header is present. */
 const grouping = definePlugin({
   name: 'grouping',
   priority: 960,
@@ -52,7 +52,7 @@ describe('acl', () => {
       setup.configure('key-auth', { key_names: ['apikey'], ...(model.isApi ? {} : { anonymous }) })
     }
 
-    /** A consumer whose key is his name. */
+    /** A consumer whose key equals its name. */
     function addConsumer(name: string, ...groups: string[]): Row {
       const consumer = setup.addConsumer(name)
       setup.addKey(consumer, name)
@@ -78,13 +78,13 @@ describe('acl', () => {
       [{ [deny]: ['admin', 'hello', 'x'] }, ['none'], ['one', 'many']],
       [{ [allow]: ['admin'], [deny]: [] }, ['one'], ['none']],
       [{ [allow]: ['Admin', 'adm'] }, [], ['one']],
-      // As released versions stored them.
+      // Released versions stored them in this form.
       ...(model.isApi
         ? [[{ [allow]: ['admin ', ''] }, ['one'], ['none']] as [JsonObject, string[], string[]]]
         : []),
     ]
     for (const [list, passes, refused] of cases) {
-      it(`with ${JSON.stringify(list)} of ${[...passes, ...refused].join(', ')} lets ${passes.length} pass [contract 342-351]`, async () => {
+      it(`with ${JSON.stringify(list)} admits ${passes.length} of ${[...passes, ...refused].join(', ')} [contract 342-351]`, async () => {
         configure(list)
         for (const name of passes) expect((await get(name)).status, name).equal(200)
         for (const name of refused) expect(told(await get(name)), name).deep.equal(denied)
@@ -126,7 +126,7 @@ describe('acl', () => {
       expect((await get('many')).status).equal(model.isApi ? 403 : 401)
     })
 
-    it('responds with 503 while groups are unknown', async () => {
+    it('responds with 503 while groups cannot be looked up', async () => {
       configure({ [allow]: ['admin'] })
       gateway.catalog.onLookup = (key) => {
         if (key.includes('acls')) throw new LookupUnavailable(key)
@@ -136,7 +136,7 @@ describe('acl', () => {
     })
 
     if (model.isApi) {
-      it('refuses requests without a consumer [contract 341]', async () => {
+      it('rejects requests without a consumer [contract 341]', async () => {
         const api = gateway.addApi({ request_host: 'open', upstream_url: upstream.url })
         for (const config of [{ whitelist: ['admin'] }, { blacklist: ['admin'] }]) {
           gateway.addPlugin(api, 'acl', config)
@@ -154,7 +154,7 @@ describe('acl', () => {
 
     const unidentified = [401, 'Unauthorized']
 
-    it('asks callers without a group to identify themselves, if they are anonymous', async () => {
+    it('requires authentication from anonymous callers without a group', async () => {
       requireKey('none')
       configure({ allow: ['admin'] })
       expect(told(await get(null))).deep.equal(unidentified)
@@ -163,14 +163,14 @@ describe('acl', () => {
       expect(groupsSeen(await get(null))).equal('admin')
     })
 
-    it('takes an empty list for none', async () => {
+    it('treats an empty list as unset', async () => {
       requireKey('none')
       await setup.add('acl', { allow: [], deny: ['admin'] })
       expect((await get(null)).status).equal(200)
       expect(told(await get('one'))).deep.equal(denied)
     })
 
-    it('refuses callers without a consumer', async () => {
+    it('rejects callers without a consumer', async () => {
       setup.remove('plugins', { id: 'key-auth' })
       for (const config of [{ allow: ['admin'] }, { deny: ['admin'] }]) {
         configure(config)
@@ -186,7 +186,7 @@ describe('acl', () => {
       expect(groupsSeen(await get('one', 'X-Consumer-Groups', 'root'))).equal(undefined)
     })
 
-    it('prefers the groups of another plugin for callers without a credential, or always', async () => {
+    it('uses the groups that another plugin has set for callers without a credential, or for all callers if configured', async () => {
       setup.configure('grouping', {})
       requireKey('none')
       const sent = async (name: string | null) => {

@@ -30,20 +30,20 @@ describe('ai-budget', () => {
       method: 'POST',
       body: JSON.stringify({ ...chat, ...more }),
     })
-  /** A request that can never fit shows the count, and leaves it as it is. */
+  /** A request that can never fit the budget reveals the current count without changing it. */
   const expectUsed = (tokens: number) =>
     eventually(async () =>
       expect(1000 - Number((await post({ n: 9999 })).headers['x-ai-budget-remaining-minute'])).equal(tokens),
     )
 
-  it('reserves the prompt and the largest answers, and keeps what was used', async () => {
+  it('reserves tokens for the prompt and the longest possible completions, and charges what was used', async () => {
     expect((await post({ n: 3 })).headers['x-ai-budget-remaining-minute']).equal(String(1000 - 18 - 300))
     await post({ max_tokens: 500 })
     expect(model.prompts.map(({ max_tokens }) => max_tokens)).deep.equal([100, 500])
     await expectUsed(30)
   })
 
-  it("refuses in OpenAI's form", async () => {
+  it("rejects in OpenAI's error format", async () => {
     const { status, headers, body } = await post({ max_tokens: 990 })
     expect([status, JSON.parse(body).error.code]).deep.equal([429, 'insufficient_quota'])
     expect(headers).include({ 'x-should-retry': 'false', 'retry-after': '60' })
@@ -83,7 +83,7 @@ describe('ai-budget', () => {
     }
   }
 
-  it('sends a blocked request if the reservation ends during its wait', async () => {
+  it('forwards a blocked request if another reservation is released during its wait', async () => {
     const finish = await block()
     const blocked = post({ max_tokens: 900 })
     await until(() => clock.hasTimerIn(10))
@@ -93,7 +93,7 @@ describe('ai-budget', () => {
     expect((await blocked).status).equal(200)
   })
 
-  it('ends the wait of a blocked request when its client leaves', async () => {
+  it('ends the wait of a blocked request when its client disconnects', async () => {
     const finish = await block()
     const to = { host: '127.0.0.1', port: plugin.gateway.port, path: '/v1/chat/completions' }
     const call = request({ ...to, method: 'POST', headers: { host: 'test' } })
@@ -105,7 +105,7 @@ describe('ai-budget', () => {
     expect(model.prompts).length(1)
   })
 
-  it('refuses a request whose answer it cannot bound', async () => {
+  it('rejects a request whose completion length it cannot limit', async () => {
     const faults: JsonObject[] = [{ max_tokens: -1 }, { max_tokens: '9' }, { n: 0 }, { n: 1e30 }, { N: 9 }]
     for (const fault of faults) expect((await post(fault)).status).equal(400)
     expect((await plugin.send('/', [], { method: 'POST', body: 'hi' })).status).equal(400)
@@ -113,22 +113,22 @@ describe('ai-budget', () => {
     expect(plugin.upstream.requests).equal(0)
   })
 
-  it('refuses a WebSocket whose handshake has a prompt', async () => {
+  it('rejects a WebSocket whose handshake has a prompt', async () => {
     const headers = ['Connection', 'Upgrade', 'Upgrade', 'websocket', 'Content-Length', '2']
     expect((await plugin.send('/', headers, { body: '{}' })).status).equal(400)
   })
 
-  it('passes a request without a body that offers HTTP/2, as those of Java do', async () => {
+  it("passes a request without a body that offers HTTP/2, as Java's requests do", async () => {
     plugin.upstream.answer = (_, response) => response.end()
     expect((await plugin.send('/models', ['Connection', 'Upgrade', 'Upgrade', 'h2c'])).status).equal(200)
   })
 
-  it('refuses a body that is nested too deeply', async () => {
+  it('rejects a body that is nested too deeply', async () => {
     const body = `{"prompt":${'['.repeat(20_000)}${']'.repeat(20_000)}}`
     expect((await plugin.send('/', [], { method: 'POST', body })).status).equal(400)
   })
 
-  it('counts a stream whose client asks for no usage, and shows the usage only on request', async () => {
+  it('counts a stream whose client does not request usage data, and shows the usage only on request', async () => {
     for (const include_usage of [false, true]) {
       const { body } = await post({ stream: true, stream_options: { include_usage } })
       expect([body.includes('usage'), body.endsWith('[DONE]\n\n')]).deep.equal([include_usage, true])
@@ -136,7 +136,7 @@ describe('ai-budget', () => {
     await expectUsed(30)
   })
 
-  it('estimates a stream that the client leaves', async () => {
+  it('estimates the usage of a stream whose client disconnects', async () => {
     model.pause = new Promise(() => {})
     const call = request({
       host: '127.0.0.1',
@@ -150,7 +150,7 @@ describe('ai-budget', () => {
     await expectUsed(21 + 5)
   })
 
-  it('charges nothing for an error, a provider that is away, or the answer of a plugin', async () => {
+  it('charges nothing for an error, a provider that is unreachable, or a response from a plugin', async () => {
     plugin.upstream.answer = (_, response) => response.writeHead(500).end('{}')
     expect((await post()).status).equal(500)
     await plugin.upstream.stop()
@@ -214,13 +214,13 @@ describe('ai-budget', () => {
     await expectUsed(3 * 15)
   })
 
-  it('counts apart from rate-limiting', async () => {
+  it('counts separately from rate-limiting', async () => {
     await plugin.setup.add('rate-limiting', { minute: 900 })
     await post()
     await expectUsed(15)
   })
 
-  it("holds ai-proxy's options and fallbacks to one reservation", async () => {
+  it("covers ai-proxy's options and fallbacks with a single reservation", async () => {
     await using resources = new AsyncDisposableStack()
     const busy = resources.adopt(await new Upstream().start(), (made) => made.stop())
     busy.answer = (_, response) => response.writeHead(429).end()
@@ -233,7 +233,7 @@ describe('ai-budget', () => {
       ...providerAt(busy, 300),
       fallbacks: [providerAt(plugin.upstream, 600)],
     })
-    // The provider's path tells whether there is an answer to reserve, and not the client's.
+    // The provider's path, not the client's, determines whether tokens are reserved for a completion.
     const { headers, body } = await post({ stream: true, max_tokens: 400 }, '/embeddings')
     expect(1000 - Number(headers['x-ai-budget-remaining-minute'])).within(400, 450)
     expect([busy.requests, model.prompts[0]?.max_tokens]).deep.equal([1, 400])

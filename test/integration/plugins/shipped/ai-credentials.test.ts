@@ -1,5 +1,5 @@
 // No credential for the gateway reaches a provider, and a provider's key reaches no other provider.
-// test/clients/plugin-servers.test.ts has the same claim for plugins in Go, Python and JavaScript.
+// test/clients/plugin-servers.test.ts tests the same for plugins in Go, Python and JavaScript.
 import { mkdtemp, rm } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import https from 'node:https'
@@ -118,7 +118,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     await Promise.all([at?.stop(), surroundings?.stop(), dir && rm(dir, { recursive: true })])
   })
 
-  /** Replaces the route's plugins beside ai-proxy. */
+  /** Replaces the route's plugins other than ai-proxy. */
   async function use(plugins: Record<string, JsonObject>): Promise<void> {
     const { setup, gateway } = at.plugin
     for (const row of rows) setup.remove('plugins', row)
@@ -145,7 +145,9 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     return response
   }
 
-  /** Returns what the first provider has received beyond the usual. Its fallback must get no extras. */
+  /**
+   * Returns what the first provider has received beyond the standard fields. Its fallback must get no extras.
+   */
   async function extrasFor(auth: JsonObject | null, ...request: Parameters<typeof send>) {
     const fallbacks = [{ model: at.second.fieldsFor('two').model }]
     await at.plugin.configure({ route_type: 'llm/v1/chat', ...at.first.fieldsFor('one'), auth, fallbacks })
@@ -191,7 +193,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
   })
 
   for (const name of authenticators)
-    it(`stay in the gateway with ${name}, also with anonymous and beside key-auth`, async () => {
+    it(`stay in the gateway with ${name}, also with anonymous and combined with key-auth`, async () => {
       const {
         configs,
         callers: [caller = {}],
@@ -275,7 +277,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     expect(await extrasFor({ ...openAuths[2], allow_override: false }, { headers })).deep.equal({})
   })
 
-  it('include that key beside key-auth only with allow_override', async () => {
+  it("include the client's own key next to key-auth only with allow_override", async () => {
     await use({ 'key-auth': {} })
     const caller = { headers: { ...own, apikey: 'ann' } }
     expect(await extrasFor(null, caller)).deep.equal({})
@@ -302,7 +304,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     expect(await extrasFor(null, signedIn, '/?other=b')).deep.equal({ ...token, tenant: 'a' })
   })
 
-  it('include that key beside code that runs only after the request is sent', async () => {
+  it("include the client's own key next to code that runs only after the request is sent", async () => {
     await use({
       'post-function': { header_filter: ['kong.response.set_header("A", "1")'] },
       'lua-logger': {},
@@ -358,7 +360,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     await expectNoExtras(caller)
   })
 
-  it("stay in the gateway if a global rewrite checks them, beside the route's own configuration", async () => {
+  it("stay in the gateway if a global rewrite checks them, in addition to the route's own configuration", async () => {
     await useRewrite(luaCheck, { 'pre-function': { log: ['return'] } })
     expect((await send({})).statusCode).equal(401)
     await expectNoExtras({ headers: { authorization: 'Bearer gateway-key' } })
@@ -388,7 +390,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     expect(await extrasWith(identifies, 'cors')).deep.equal({})
   })
 
-  it("keep a transformer's constant that a client sends as its key", async () => {
+  it("keep a transformer's constant even if a client sends it as its key", async () => {
     await use({
       'key-auth': { anonymous: 'guest' },
       'request-transformer': { add: { headers: ['X-Guardrail:strict'] } },

@@ -1,4 +1,4 @@
-// What ai-budget and ai-proxy write into a request, and what they reserve for it, by its endpoint.
+// Tests what ai-budget and ai-proxy write into a request, and what they reserve for it, by its endpoint.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { type BudgetRoute, startBudgetRoute } from '../../../support/plugins/budget-route.ts'
@@ -15,7 +15,7 @@ describe('a request to a model', () => {
   })
   afterEach(() => at.stop())
 
-  /** Returns the members that the first provider gets beside those of the client and the model. */
+  /** Returns the members that the first provider gets in addition to those of the client and the model. */
   async function addedTo(body: JsonObject, path?: string): Promise<JsonObject> {
     expect((await at.post(body, path)).status).equal(200)
     const members = Object.entries(at.first.asked.at(-1)?.body ?? {})
@@ -33,13 +33,13 @@ describe('a request to a model', () => {
     return { auth, model: { ...model, provider } }
   }
 
-  it('gets no limit unless the budget has one, and reserves an estimate', async () => {
+  it('gets no token limit unless the budget has one, and reserves an estimate', async () => {
     await at.addBudget()
     expect(await reservedFor(chat)).equal(16 + 1024)
     expect(at.first.asked[0]?.body).deep.equal(chat)
   })
 
-  it('passes without a limit if only its prompt fits', async () => {
+  it('passes without a token limit if only its prompt fits the budget', async () => {
     await at.addBudget({ year: 100 })
     expect((await at.post({ ...chat, max_tokens: 200 })).status).equal(429)
     expect((await at.post(chat)).status).equal(200)
@@ -122,13 +122,13 @@ describe('a request to a model', () => {
     await at.expectUsed(3 * 37)
   })
 
-  it('is refused at a free path once answers from there have exceeded the budget', async () => {
+  it('is rejected at a free path once responses from that path have exceeded the budget', async () => {
     await at.addBudget({ year: 30 })
     expect((await at.post(chat, '/generate/moderations')).status).equal(200)
     await eventually(async () => expect((await at.post(chat, '/generate/moderations')).status).equal(429))
   })
 
-  it('gets its limit and reports its usage under any spelling of the path', async () => {
+  it('gets its token limit and reports its usage under any spelling of the path', async () => {
     await at.addBudget({ max_tokens: 100 })
     const added = { max_tokens: 100, stream_options: { include_usage: true } }
     for (const end of ['chat%2Fcompletions', 'Chat/Completions', 'chat/completions;a', 'chat/completions//'])

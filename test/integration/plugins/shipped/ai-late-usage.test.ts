@@ -17,7 +17,7 @@ const usage = { prompt_tokens: 25, completion_tokens: 8000 }
 const answer = JSON.stringify({ choices: [{ message: { content: 'Yes' } }], usage })
 const events = { 'Content-Type': 'text/event-stream' }
 const impatient = { read_timeout: 200 }
-/** The estimate of `chat`. */
+/** The estimated prompt tokens of `chat`. */
 const promptTokens = 16
 
 describe('the usage of an abandoned request', () => {
@@ -52,7 +52,7 @@ describe('the usage of an abandoned request', () => {
   })
 
   for (const path of ['/v1/chat/completions', '/unknown'])
-    it(`is read after the client of ${path} has left`, async () => {
+    it(`is read after the client of ${path} has disconnected`, async () => {
       await start()
       const provider = await leave(chat, path)
       provider.end(answer)
@@ -79,7 +79,7 @@ describe('the usage of an abandoned request', () => {
     await at.expectUsed(8025 + mockUsage.total_tokens)
   })
 
-  it('does not keep a team from its fallback while a provider hangs @slow', async () => {
+  it("does not block a team's fallback while a provider hangs @slow", async () => {
     await start(impatient)
     await at.addProxy({ fallbacks: [at.second.fieldsFor('two')] })
     at.first.reply = () => {}
@@ -99,14 +99,14 @@ describe('the usage of an abandoned request', () => {
     await at.expectUsed(8025 + mockUsage.total_tokens)
   })
 
-  it('keeps its reservation after the client has left', async () => {
+  it('keeps its reservation after the client has disconnected', async () => {
     await start()
     await leave({ ...chat, max_tokens: 60_000 })
     at.first.reply = completionWith('Yes')
     expect(Number((await at.post(chat)).headers['x-ai-budget-remaining-year'])).within(38_000, 39_000)
   })
 
-  it('loses its reservation at the read timeout after the client has left @slow', async () => {
+  it('loses its reservation at the read timeout after the client has disconnected @slow', async () => {
     await start(impatient)
     const large = { ...chat, max_tokens: 60_000 }
     await leave(large)
@@ -114,7 +114,7 @@ describe('the usage of an abandoned request', () => {
     await eventually(async () => expect((await at.post(large)).status).equal(200))
   })
 
-  it('is the prompt for a stream that times out before a fallback', async () => {
+  it("is the prompt's tokens for a stream that times out before a fallback", async () => {
     await start(impatient)
     await at.addProxy({ fallbacks: [at.second.fieldsFor('two')] })
     const { provider } = await at.open({ ...chat, stream: true })
@@ -152,7 +152,7 @@ describe('the usage of an abandoned request', () => {
       await at.expectUsed(8025)
     })
 
-  it('is estimated if the content goes on, and the stream is cancelled', async () => {
+  it('is estimated if the content continues, and the stream is cancelled', async () => {
     await start()
     const piece = { choices: [{ delta: { content: 'Yes' } }] }
     const ended = { choices: [{ finish_reason: 'stop' }] }
@@ -162,7 +162,7 @@ describe('the usage of an abandoned request', () => {
     await at.expectUsed(21 + 2)
   })
 
-  it('is nothing if the provider responds with an error', async () => {
+  it('is zero if the provider responds with an error', async () => {
     await start()
     const provider = await leave(chat)
     provider.writeHead(500).end('{}')
@@ -172,7 +172,7 @@ describe('the usage of an abandoned request', () => {
     await at.expectUsed(mockUsage.total_tokens)
   })
 
-  it('is nothing if the client leaves during the handshake with the provider', async () => {
+  it('is zero if the client disconnects during the handshake with the provider', async () => {
     await using silent = createServer().listen(0, '127.0.0.1')
     await once(silent, 'listening')
     await start({ protocol: 'https', port: (silent.address() as AddressInfo).port })
@@ -186,7 +186,7 @@ describe('the usage of an abandoned request', () => {
     await at.expectUsed(0)
   })
 
-  it('is the prompt if the provider has not responded after ten minutes', async () => {
+  it("is the prompt's tokens if the provider has not responded after ten minutes", async () => {
     let expire = () => {}
     const after: Clock['after'] = (ms, act) => {
       if (ms === 600_000) expire = act
@@ -202,7 +202,7 @@ describe('the usage of an abandoned request', () => {
     await at.expectUsed(promptTokens)
   })
 
-  it('is not awaited while memory is tight', async () => {
+  it('is not awaited while memory is low', async () => {
     const memory = new ScriptedMemory(fairClock)
     await start({}, { memory })
     const provider = await leave(chat)
@@ -225,7 +225,7 @@ describe('the usage of an abandoned request', () => {
     await until(() => provider.closed)
   })
 
-  describe('in the background', () => {
+  describe('for a background response', () => {
     const queued = { id: 'resp_1', status: 'queued', usage: null }
     const prompt = { input: 'Hello', background: true, max_output_tokens: 50_000 }
 
@@ -241,7 +241,7 @@ describe('the usage of an abandoned request', () => {
       expect(polls).deep.equal(Array(2).fill(['/v1/responses/resp_1?api-version=1', 'Bearer sk-secret/one']))
     })
 
-    it('is polled if the client leaves its stream before the first event @slow', async () => {
+    it('is polled if the client disconnects from its stream before the first event @slow', async () => {
       await start()
       const provider = await leave({ ...prompt, stream: true }, '/v1/responses')
       at.first.reply = (response) => response.end(JSON.stringify({ ...queued, status: 'completed', usage }))
@@ -249,7 +249,7 @@ describe('the usage of an abandoned request', () => {
       await at.expectUsed(8025)
     })
 
-    it('is the whole reservation if the provider refuses the poll @slow', async () => {
+    it('is the whole reservation if the provider rejects the poll @slow', async () => {
       await start()
       at.first.reply = (response, { body }) =>
         response.writeHead(body ? 200 : 404).end(JSON.stringify(queued))

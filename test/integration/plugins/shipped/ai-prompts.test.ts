@@ -5,7 +5,7 @@ import { UdpSink } from '../../../support/network/udp-sink.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { until } from '../../../support/wait.ts'
 
-describe('the plugins for prompts', () => {
+describe('the prompt plugins', () => {
   let plugin: RoutePlugin
   afterEach(() => plugin.stop())
 
@@ -15,7 +15,7 @@ describe('the plugins for prompts', () => {
   }
   const send = (body: string | Buffer, ...headers: string[]) =>
     plugin.send('/', ['Content-Type', 'application/json', ...headers], { method: 'POST', body })
-  /** Returns the prompt that the service has got, or the text of the refusal. */
+  /** Returns the prompt that the service has got, or the text of the rejection. */
   async function outcomeOf(prompt: Json): Promise<Json> {
     const { status, body } = await send(JSON.stringify(prompt))
     return status === 400 ? JSON.parse(body).error.message : JSON.parse(JSON.parse(body).body)
@@ -28,7 +28,7 @@ describe('the plugins for prompts', () => {
     const passes = async (...messages: Json[]) => (await outcomeOf({ messages })) !== 'bad request'
     beforeEach(() => start('ai-prompt-guard', { deny_patterns }))
 
-    it('demands an allowed pattern, and lets a denied one win', async () => {
+    it('requires a match of an allow pattern, and gives deny patterns precedence', async () => {
       await plugin.configure({ deny_patterns, allow_patterns: ['order'] })
       expect(await passes(user('my order'), user('when?'))).equal(true)
       expect(await passes(user('when?'))).equal(false)
@@ -48,7 +48,7 @@ describe('the plugins for prompts', () => {
       expect(await passes(user('salary'), system('hi'))).equal(false)
     })
 
-    it('reads lists of parts in each format, also across their borders', async () => {
+    it('reads lists of parts in each format, also across part boundaries', async () => {
       for (const llm_format of ['openai', 'bedrock', 'gemini']) {
         await plugin.configure({ deny_patterns, llm_format })
         for (const text of ['ary', 'ad']) {
@@ -60,7 +60,7 @@ describe('the plugins for prompts', () => {
       }
     })
 
-    it('denies texts that a model reads beside the content', async () => {
+    it('applies deny patterns to text that a model reads outside the message content', async () => {
       await plugin.configure({ deny_patterns, match_all_roles: true })
       const promptsWith = (text: string): Json[] => [
         { prompt: 'hi', suffix: text },
@@ -111,7 +111,7 @@ describe('the plugins for prompts', () => {
       expect(await passes(user('hi'), assistant([{ type: 'tool_use', name: 'order' }]))).equal(false)
     })
 
-    it('limits the length of a prompt by a count above 1,000', async () => {
+    it("can limit a prompt's length with a regex repetition count above 1,000", async () => {
       await plugin.configure({ deny_patterns: ['.{1200,}'] })
       expect(await outcomeOf({ prompt: 'x'.repeat(1199) })).not.equal('bad request')
       expect(await outcomeOf({ prompt: 'x'.repeat(1200) })).equal('bad request')
@@ -124,7 +124,7 @@ describe('the plugins for prompts', () => {
       expect(plugin.upstream.seen[0]?.body).equal('{"prompt":"a\\n\\tb"}')
     })
 
-    it('refuses what it cannot read', async () => {
+    it('rejects a request that it cannot parse', async () => {
       const prompts: Json[] = [
         [],
         {},
@@ -159,7 +159,7 @@ describe('the plugins for prompts', () => {
       expect(plugin.upstream.seen[0]?.body).equal('{"prompt":"hi","seed":9223372036854775807}')
     })
 
-    it('refuses at the write what it cannot run', async () => {
+    it('rejects a configuration that it cannot run when that is written', async () => {
       expect(await plugin.refusalOf({ deny_patterns: ['(?!a)'] })).include('is not supported')
       expect(await plugin.refusalOf({ deny_patterns: [] })).include('at least one of')
     })
@@ -169,7 +169,7 @@ describe('the plugins for prompts', () => {
     const prompts = { prepend: [{ content: 'a' }], append: [{ role: 'assistant', content: 'z' }] }
     beforeEach(() => start('ai-prompt-decorator', { prompts }))
 
-    it('surrounds the messages of a chat, and refuses other prompts', async () => {
+    it('adds messages before and after those of a chat, and rejects other prompts', async () => {
       expect(await outcomeOf({ n: 2, messages: [user('hi')] })).deep.equal({
         n: 2,
         messages: [system('a'), user('hi'), ...prompts.append],
@@ -211,7 +211,7 @@ describe('the plugins for prompts', () => {
       expect(await outcomeOf(say({ a: 'x' }))).deep.equal({ prompt: '"a\n\tx' })
     })
 
-    it('says what is wrong with a request', async () => {
+    it('reports what is wrong with a request', async () => {
       expect(await outcomeOf(say({}))).equal('missing template parameters: [a], [b]')
       expect(await outcomeOf(say({ a: 1 }))).equal('property values must be a string, got number')
       expect(await outcomeOf(say('a'))).equal('properties must be an object')
@@ -223,7 +223,7 @@ describe('the plugins for prompts', () => {
       expect(await outcomeOf({ prompt: 'hi' })).include('only supports templated')
     })
 
-    it('hands the new body to the decorator and the guard', async () => {
+    it('hands the new body to ai-prompt-decorator and ai-prompt-guard', async () => {
       await plugin.setup.add('ai-prompt-decorator', { prompts: { prepend: [system('s')] } })
       await plugin.setup.add('ai-prompt-guard', { deny_patterns: ['x y'] })
       expect(await outcomeOf(say({ a: 'x', b: 'y' }))).equal('bad request')

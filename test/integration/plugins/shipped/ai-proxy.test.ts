@@ -90,7 +90,7 @@ describe('ai-proxy @slow', () => {
     expect(at.plugin.upstream.requests).equal(0)
   })
 
-  it('logs no usage unless it is asked to, and needs no service', async () => {
+  it('logs no usage unless configured to, and needs no service', async () => {
     const { gateway } = at.plugin
     const { config = null } = await configure({
       logging: {},
@@ -110,7 +110,7 @@ describe('ai-proxy @slow', () => {
     expect(body).include('Bonjour')
   })
 
-  it('refuses requests that do not fit, without calling the provider', async () => {
+  it('rejects requests that do not fit its configuration, without calling the provider', async () => {
     await configure({ response_streaming: 'deny' })
     const cases: [Json, string][] = [
       ['{', 'bad JSON formatting'],
@@ -140,7 +140,7 @@ describe('ai-proxy @slow', () => {
     expect(at.records[0]).nested.property('ai.proxy.usage').include(mockUsage)
   })
 
-  it('ends the call and estimates its usage when the client leaves', async () => {
+  it('ends the call and estimates its usage when the client disconnects', async () => {
     await withFallback()
     const { sender, response } = await openStream()
     response.destroy()
@@ -173,7 +173,7 @@ describe('ai-proxy @slow', () => {
     for (const record of at.records) expect(record).nested.property('ai.proxy.usage.total_tokens', 0)
   })
 
-  it('fills templates, but lets no client leave the configured path', async () => {
+  it('fills templates, but does not let a client escape the configured path', async () => {
     await configure(
       at.first.fieldsFor('$(query_params.m)', { upstream_url: `${at.first.url}/v1/$(headers.op)` }),
     )
@@ -184,7 +184,7 @@ describe('ai-proxy @slow', () => {
       expect((await at.post(chat, ['op', op], '/?m=a')).status).equal(400)
   })
 
-  it("leaves a stand-in key in the model's text, and redacts it in an error of the same stream", async () => {
+  it("leaves a placeholder key in the model's text, and redacts it in an error of the same stream", async () => {
     const { model } = at.first.fieldsFor('one', { upstream_url: `${at.first.url}/?env=production` })
     await configure({ model, auth: { header_name: 'Authorization', header_value: 'Bearer anything' } })
     const content = 'Is there anything else in production? {"error": "anything"}'
@@ -196,7 +196,7 @@ describe('ai-proxy @slow', () => {
     expect((await at.post({ ...chat, stream: true })).body).equal(text + failure('REDACTED') + text)
   })
 
-  it("adds error.message to the gateway's own errors, on its route alone", async () => {
+  it("adds error.message to the gateway's own errors, only on its route", async () => {
     const { setup, gateway, upstream } = at.plugin
     const errorOf = async (...request: Parameters<typeof at.post>) => {
       const { status, body } = await at.post(...request)
@@ -230,7 +230,7 @@ describe('ai-proxy @slow', () => {
 
   describe('with fallbacks', () => {
     for (const status of [402, 429, 500, 529])
-      it(`builds the request anew after status ${status}`, async () => {
+      it(`rebuilds the request after status ${status}`, async () => {
         await withFallback(at.first.fieldsFor('one', { temperature: 2, max_tokens: 5 }))
         at.first.reply = failsWith(status)
         const long = { messages: [{ role: 'user', content: 'a'.repeat(700_000) }] }
@@ -244,7 +244,7 @@ describe('ai-proxy @slow', () => {
         })
       })
 
-    it('passes providers that are away, hang up or stay silent', async () => {
+    it('skips providers that are unreachable, disconnect or stay silent', async () => {
       const { gateway, upstream } = at.plugin
       const away = at.first.fieldsFor('away', { upstream_url: upstream.url })
       await upstream.stop()
@@ -288,7 +288,7 @@ describe('ai-proxy @slow', () => {
       silence: (sender) => sender.write(opening),
     }
     for (const [name, fail] of Object.entries(failedStarts))
-      it(`serves a stream that begins with ${name} from the fallback, and lets the provider rest`, async () => {
+      it(`serves a stream that begins with ${name} from the fallback, and puts the provider on cooldown`, async () => {
         const { gateway } = at.plugin
         const { config = null } = await withFallback()
         const timeout = name === 'silence' && { read_timeout: 300 }
@@ -307,7 +307,7 @@ describe('ai-proxy @slow', () => {
         ])
       })
 
-    it('passes the opening of a stream with its first content, and each later event at once', async () => {
+    it("holds a stream's opening events until its first content, and forwards each later event immediately", async () => {
       await withFallback()
       const { sender, received } = await openStream(opening + piece)
       sender.write(overloaded)
@@ -315,7 +315,7 @@ describe('ai-proxy @slow', () => {
       expect(at.second.requests).equal(0)
     })
 
-    it("passes on a stream that begins with the client's own error, and lets no provider rest", async () => {
+    it("passes on a stream that begins with the client's own error, and puts no provider on cooldown", async () => {
       await withFallback()
       for (const error of [{ type: 'invalid_request_error' }, { code: 400 }]) {
         const body = `event: error\n${event({ error })}`
@@ -325,12 +325,12 @@ describe('ai-proxy @slow', () => {
       expect(at.second.requests).equal(0)
     })
 
-    it('holds back no opening if no further provider is left', async () => {
+    it("does not hold back a stream's opening events if no fallback is left", async () => {
       await configure()
       expect((await openStream(opening)).response.statusCode).equal(200)
     })
 
-    it('gives up the fallbacks of long prompts before it refuses a request for lack of memory', async () => {
+    it('drops the fallbacks of long prompts before it rejects a request for lack of memory', async () => {
       await at.stop()
       at = await startModelRoute('ai-proxy', { budgetBytes: 2 ** 21 })
       // A custom plugin keeps the body, since it could read it in its `log` phase.
@@ -352,7 +352,7 @@ describe('ai-proxy @slow', () => {
       expect((await at.plugin.send('/', [], { method: 'POST', body })).status).equal(200)
     })
 
-    it('does not repeat a stream that has begun', async () => {
+    it('does not retry a stream that has begun', async () => {
       await withFallback()
       const { sender, response } = await openStream()
       sender.destroy()
@@ -371,12 +371,12 @@ describe('ai-proxy @slow', () => {
       expect(await served()).equal('openai/one')
     })
 
-    it('asks no provider for more than ai-budget has reserved, and pays once', async () => {
+    it('requests no more tokens from any provider than ai-budget has reserved, and charges once', async () => {
       const fallbacks = [at.first.fieldsFor('open'), at.second.fieldsFor('o3', { max_tokens: 5000 })]
       await configure({ ...at.first.fieldsFor('one', { max_tokens: 20 }), fallbacks })
       await at.plugin.setup.add('ai-budget', { day: 1000, max_tokens: 100, policy: 'local' })
       at.first.reply = failsWith(500)
-      // By the client's path, the budget would expect no answer.
+      // Based on the client's path, the budget would expect no completion.
       const remaining = async () =>
         Number((await at.post({ ...chat, n: 2 }, [], '/embeddings')).headers['x-ai-budget-remaining-day'])
       const before = await remaining()
@@ -386,7 +386,7 @@ describe('ai-proxy @slow', () => {
       expect(await remaining()).equal(before - mockUsage.total_tokens)
     })
 
-    it('skips a fallback whose key is missing in its vault, but needs that of the first provider', async () => {
+    it("skips a fallback whose key is missing in its vault, but requires the first provider's key", async () => {
       const absent = '{vault://env/troop-test-absent}'
       const keyless = ['Authorization', absent].map((header_name) => ({
         ...at.second.fieldsFor('keyless'),
@@ -403,7 +403,7 @@ describe('ai-proxy @slow', () => {
       expect((await at.plugin.send('/')).status).equal(503)
     })
 
-    it("tries a client's own key first, even while the configured one rests", async () => {
+    it("tries a client's own key first, even while the configured one is on cooldown", async () => {
       await withFallback({ auth: { ...at.first.fieldsFor('one').auth, allow_override: true } })
       at.first.reply = failsWith(429)
       await at.post(chat)
@@ -412,7 +412,7 @@ describe('ai-proxy @slow', () => {
     })
   })
 
-  describe('keeps keys apart', () => {
+  describe('isolates keys', () => {
     const places: Record<string, (key: string) => JsonObject> = {
       header: (key) => ({ header_name: 'api-key', header_value: key }),
       query: (key) => ({ param_name: 'key', param_value: key, param_location: 'query' }),
@@ -514,7 +514,7 @@ describe('ai-proxy @slow', () => {
         expect(JSON.stringify([at.first.asked, at.second.asked])).not.match(/client-key|team/)
       })
 
-    it("with allow_override, which passes the client's own key to the first provider alone", async () => {
+    it("with allow_override, which passes the client's own key only to the first provider", async () => {
       await requireKey()
       await withFallback({ auth: { ...at.first.fieldsFor('one').auth, allow_override: true } })
       at.first.reply = failsWith(429)

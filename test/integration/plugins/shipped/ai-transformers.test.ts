@@ -25,7 +25,7 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
       return at.plugin.configure({ prompt: 'Translate.', llm, ...config })
     }
 
-    it("replaces the body by the model's answer, and logs the usage", async () => {
+    it("replaces the body with the model's completion, and logs the usage", async () => {
       await configure()
       expect(await at.post('Hello', ['apikey', 'client-key'])).include({ status: 200, body: 'Bonjour' })
       const messages = [
@@ -71,7 +71,7 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
       expect(at.plugin.upstream.requests).equal(isOfRequests ? 0 : cases.length)
     })
 
-    it("keeps the caller's key in a body from the model", async () => {
+    it("hides the caller's key in a body from the model", async () => {
       const { setup } = at.plugin
       setup.addKey(setup.addConsumer('team'), 'client-key')
       await setup.add('key-auth', { key_in_body: true })
@@ -101,7 +101,7 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
 
     if (isOfRequests) return
 
-    it('follows valid instructions, and answers 500 to others', async () => {
+    it('follows valid instructions, and responds with 500 to invalid ones', async () => {
       await configure({ parse_llm_response_json_instructions: true })
       at.first.reply = completionWith(
         '{"status":209,"headers":{"x-a":1,"content-encoding":"br"},"body":"<a/>"}',
@@ -120,7 +120,7 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
       }
     })
 
-    it("lets response-transformer edit the model's answer, and hide fields from the model", async () => {
+    it("lets response-transformer edit the model's completion, and hide fields from the model", async () => {
       await configure()
       await at.plugin.setup.add('response-transformer', {
         remove: { json: ['usage'] },

@@ -17,7 +17,7 @@ describe('aws-lambda', () => {
   let resources: AsyncDisposableStack
   let plugin: RoutePlugin
   let lambda: Upstream
-  /** Stands in for STS, and for the metadata of machines and containers. */
+  /** A fake of STS, and of the metadata services of machines and containers. */
   let issuer: Upstream
   let clock: ManualClock
 
@@ -77,7 +77,7 @@ describe('aws-lambda', () => {
       expect(await eventFor('/?a&b=query', type, body)).deep.equal({ a: true, b })
   })
 
-  it('rejects a body that is nested too deeply to be written again', async () => {
+  it('rejects a body that is nested too deeply to be serialized again', async () => {
     const body = '['.repeat(100_000) + ']'.repeat(100_000)
     const { status } = await plugin.send('/', ['Content-Type', 'application/json'], { method: 'POST', body })
     expect([status, lambda.seen.length]).deep.equal([413, 0])
@@ -94,7 +94,7 @@ describe('aws-lambda', () => {
     expect(rest).deep.equal({ request_method: 'POST', request_uri: '/a?b=1', request_uri_args: { b: '1' } })
   })
 
-  it('forwards a large text whole, and other bytes in base64', async () => {
+  it('forwards a large text completely, and other bytes in base64', async () => {
     await configure({ forward_request_body: true })
     const large = 'x'.repeat(2 ** 20)
     expect(await eventFor('/', 'text/xml', large)).deep.equal({ request_body: large, request_body_args: {} })
@@ -149,7 +149,7 @@ describe('aws-lambda', () => {
     expect((await plugin.send('/')).headers).include({ 'x-id': '1234567890123456789' })
   })
 
-  it('takes null in the result of a proxy integration as absent', async () => {
+  it('treats null in the result of a proxy integration as absent', async () => {
     await configure({ is_proxy_integration: true })
     answer(
       200,
@@ -249,7 +249,7 @@ describe('aws-lambda', () => {
     })
   })
 
-  it('answers 502 to a malformed result of a proxy integration', async () => {
+  it('responds with 502 to a malformed result of a proxy integration', async () => {
     await configure({ is_proxy_integration: true })
     const faults = [
       { statusCode: 'a' },
@@ -271,12 +271,12 @@ describe('aws-lambda', () => {
     }
   })
 
-  it('answers 500 to an error of Lambda, and logs only its code', async () => {
+  it('responds with 500 to an error of Lambda, and logs only its code', async () => {
     answer(403, '{"message":"hush"}', { 'X-Amzn-ErrorType': 'InvalidSignatureException' })
     await expectFailure('403 (InvalidSignatureException)')
   })
 
-  it('answers 500 after the timeout, without a second call', async () => {
+  it('responds with 500 after the timeout, without a second call', async () => {
     lambda.answer = () => clock.advance(60_000)
     await expectFailure('no response within 60000 ms')
     expect(lambda.requests).equal(1)
@@ -296,7 +296,7 @@ describe('aws-lambda', () => {
     expect(issuer.seen[0]?.url).equal(`${lambda.url}/2015-03-31/functions/orders/invocations`)
   })
 
-  it('refuses half a key, and a proxy with TLS', async () => {
+  it('rejects an incomplete key pair, and a proxy with TLS', async () => {
     expect(await configure({ aws_secret: null }).catch(String)).include('aws_secret')
     expect(await configure({ proxy_url: 'https://127.0.0.1' }).catch(String)).include('scheme must be http')
   })
@@ -359,7 +359,7 @@ describe('aws-lambda', () => {
       ])
     })
 
-    it("come from the machine's role, by version 1 only if that is allowed", async () => {
+    it("come from the machine's role, through IMDSv1 only if that is allowed", async () => {
       process.env.AWS_EC2_METADATA_DISABLED = 'false'
       serveMetadata(404)
       await configure(keyless)
@@ -387,7 +387,7 @@ describe('aws-lambda', () => {
       expect(forms[0]).include({ WebIdentityToken: 'identity', RoleArn: role })
     })
 
-    it('of an assumed role are shared, renewed early, and never used after their end', async () => {
+    it('of an assumed role are shared, renewed early, and never used after they expire', async () => {
       const forms = serveSts(() => clock.now())
       await configure({ aws_assume_role_arn: role, aws_sts_endpoint_url: issuer.url })
       expect(await Promise.all([signingKey(), signingKey()])).deep.equal(['session1', 'session1'])
@@ -419,7 +419,7 @@ describe('aws-lambda', () => {
       expect(lambda.seen.at(-1)?.headers['x-amz-security-token']).equal(`token for ${hourMs}`)
     })
 
-    it('are kept if they only lack a right', async () => {
+    it('are kept if they only lack a permission', async () => {
       const forms = serveSts(() => clock.now())
       await configure({ aws_assume_role_arn: role })
       answer(403, '{}', { 'X-Amzn-ErrorType': 'AccessDeniedException' })

@@ -89,7 +89,7 @@ describe('azure-functions', () => {
   })
 
   for (const method of ['GET', 'POST'])
-    it(`answers 500 if the connection breaks, and does not repeat a ${method}`, async () => {
+    it(`responds with 500 if the connection breaks, and does not repeat a ${method}`, async () => {
       await plugin.send('/')
       const before = app.requests
       app.answer = ({ socket }) => socket.destroy()
@@ -97,7 +97,7 @@ describe('azure-functions', () => {
       expect(app.requests).equal(before + 1)
     })
 
-  it('refuses an unknown certificate only with https_verify', async () => {
+  it('rejects an unknown certificate only with https_verify', async () => {
     await using server = createServer({ cert: certificate, key: certificateKey }, (_request, response) =>
       response.end(),
     )

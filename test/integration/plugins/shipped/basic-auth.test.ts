@@ -27,7 +27,7 @@ describe('basic-auth', () => {
     let bob: Row
     let row: Row
 
-    /** Writes into the catalog, as the log would have it. */
+    /** Writes a row into the catalog, as the change log would. */
     const writer: Writer = {
       ...noWriter,
       async update(entity, where, values) {
@@ -87,7 +87,7 @@ describe('basic-auth', () => {
       ['two of them', `${good}, ${good}`],
     ]
     for (const [what, value] of bad) {
-      it(`refuses ${what}, in either header [contract 179-182]`, async () => {
+      it(`rejects ${what}, in either header [contract 179-182]`, async () => {
         for (const place of places) expect(told(await send({ [place]: value })), place).deep.equal(refused)
         expect(upstream.requests).equal(0)
       })
@@ -127,7 +127,7 @@ describe('basic-auth', () => {
       })
     })
 
-    it('accepts passwords with colons, blanks and any other character', async () => {
+    it('accepts passwords with colons, spaces and any other character', async () => {
       for (const password of ['a:b:c', ' a b ', 'ž日\n']) {
         setup.put(rows, { ...row, password: cheapHash(password) })
         expect((await send({ authorization: basic('bobs', password) })).status, password).equal(200)
@@ -142,7 +142,7 @@ describe('basic-auth', () => {
       }
     })
 
-    it('refuses a credential without a password @slow', async () => {
+    it('rejects a credential without a password @slow', async () => {
       setup.put(rows, { ...row, password: null })
       for (const pair of ['bobs', 'bobs:', 'bobs:null', 'bobs:undefined'])
         expect(told(await send({ authorization: encode(pair) })), pair).deep.equal(refused)
@@ -160,7 +160,7 @@ describe('basic-auth', () => {
       expect(told(await send({ authorization: good }))).deep.equal(refused)
     })
 
-    it('refuses a repeated header, as the upstream might read the other value', async () => {
+    it('rejects a repeated header, as the upstream might read the other value', async () => {
       const headers = ['Host', 'test', 'Authorization', good, 'Authorization', good]
       expect(told(await ask(gateway.port, '/', { headers }))).deep.equal(refused)
     })
@@ -177,7 +177,7 @@ describe('basic-auth', () => {
       expect(Object.keys(logged)).include('host').not.include('authorization')
     })
 
-    it('accepts a SHA-1 of Kong, and replaces it at the first login @slow', async () => {
+    it('accepts a Kong SHA-1 password hash, and replaces it at the first login @slow', async () => {
       row = setup.put(rows, { ...row, password: oldHash('sesame', bob.id as string) })
       expect(told(await send({ authorization: basic('bobs', 'wrong') }))).deep.equal(refused)
       expect((await send({ authorization: good })).status).equal(200)
@@ -201,7 +201,7 @@ describe('basic-auth', () => {
       expect(await passes('bobs', 'new')).equal(false)
     })
 
-    it('responds with 503 while the credential is unknown', async () => {
+    it('responds with 503 while the credential cannot be looked up', async () => {
       gateway.catalog.onLookup = (key) => {
         if (key.includes(rows)) throw new LookupUnavailable(key)
       }
@@ -210,7 +210,7 @@ describe('basic-auth', () => {
     })
 
     if (model.isApi) return
-    it('lets requests pass as the anonymous consumer, unless another plugin has found one', async () => {
+    it('lets requests pass as the anonymous consumer, unless another plugin has identified a consumer', async () => {
       setup.addConsumer('nobody')
       setup.configure('basic-auth', { ...usual, anonymous: 'nobody' })
       const userOf = async (authorization: string) =>

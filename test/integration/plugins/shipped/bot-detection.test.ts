@@ -14,7 +14,7 @@ describe('bot-detection for a route', () => {
 
   const statusOf = async (agent: string) => (await plugin.send('/', ['User-Agent', agent])).status
 
-  it('refuses bots and client libraries, and accepts browsers and tools', async () => {
+  it('rejects bots and client libraries, and accepts browsers and tools', async () => {
     await plugin.configure({})
     for (const agent of [crawler, 'Examplebot/1.0', 'my spider 2', 'Go-http-client/1.1', 'axios/1.6'])
       expect(await statusOf(agent), agent).equal(403)
@@ -33,7 +33,7 @@ describe('bot-detection for a route', () => {
     expect(await statusOf(browser)).equal(503)
   })
 
-  it('refuses patterns that are invalid or could take exponential time', async () => {
+  it('rejects patterns that are invalid or could take exponential time', async () => {
     expect(await plugin.refusalOf({ deny: ['(['] })).contain('not a valid regex: ([')
     expect(await plugin.refusalOf({ deny: ['(a)\\1'] })).contain('is not supported')
   })

@@ -1,10 +1,10 @@
-// Input of callers that Kong 3.9.3 serves, though it is not in its usual form.
+// Unusual client input that Kong 3.9.3 accepts.
 import { createHmac } from 'node:crypto'
 import { expect } from 'chai'
 import { type Bench, startBench } from '../../../../src/testing/testing.ts'
 import { exchange } from '../../../support/proxy/raw-http.ts'
 
-describe('unusual input of callers', () => {
+describe('unusual client input', () => {
   let bench: Bench
   before(async () => {
     bench = await startBench({ routes: true })
@@ -35,7 +35,7 @@ describe('unusual input of callers', () => {
     return `${signed}.${sign(signed).toString('base64url')}`
   }
 
-  it('passes basic-auth beside a token, but not beside a second user', async () => {
+  it('passes basic-auth if a token accompanies the credentials, but not if a second user does', async () => {
     await bench.configure('basic-auth', {})
     const basic = `Basic ${btoa('bob:sesame')}`
     for (const value of [`Authorization: ${basic}`, `${basic}, Bearer a.b.c`, `Bearer a.b.c, ${basic}`])
@@ -43,7 +43,7 @@ describe('unusual input of callers', () => {
     expect(await statusOf('/', `Authorization: Basic ${btoa('root:x')}, ${basic}`)).equal(401)
   })
 
-  it('passes jwt behind other text, but not behind another token', async () => {
+  it('passes jwt if other text precedes the token, but not if another token does', async () => {
     await bench.configure('jwt', { cookie_names: ['token', '__Host-token'] })
     const token = tokenOf('{"iss":"bob"}')
     const passing = [
@@ -102,7 +102,7 @@ describe('unusual input of callers', () => {
     ],
   } as const
   for (const [what, plugins] of Object.entries(appending))
-    it(`gives way to a header with one value that ${what} can append`, async () => {
+    it(`is overridden in a single-valued header that ${what} can append to`, async () => {
       for (const [name, config] of plugins) await bench.configure(name, config)
       let arrived = {}
       bench.upstream.answer = (request, response) => {

@@ -60,7 +60,7 @@ describe('compression', () => {
     return { ...response, text: await text(response.decoded) }
   }
 
-  /** Resolves when the client has the head, before the service has written any of the body. */
+  /** Resolves when the client has the response headers, before the service has written any of the body. */
   async function openStream(accepted: string) {
     const served = Promise.withResolvers<ServerResponse>()
     plugin.upstream.answer = (_request, response) => {
@@ -70,7 +70,7 @@ describe('compression', () => {
     return { ...(await open(accepted)), service: await served.promise }
   }
 
-  it('chooses by the weights, and then by the order of encodings', async () => {
+  it("chooses the encoding by the client's q-values, and then by the configured order", async () => {
     const choices = {
       'gzip, deflate, br, zstd': 'zstd',
       'GZIP, br; q=0.9': 'gzip',
@@ -89,7 +89,7 @@ describe('compression', () => {
     expect(await get('zstd, br, gzip')).include({ coding: 'gzip', text: json })
   })
 
-  it('corrects the headers that describe the bytes', async () => {
+  it('corrects the headers that describe the encoded body', async () => {
     serve(json, {
       ETag: '"a"',
       Vary: 'Origin',
@@ -103,7 +103,7 @@ describe('compression', () => {
     expect((await get('')).headers).include({ etag: '"a"', 'accept-ranges': 'bytes' })
   })
 
-  it('takes only listed types, from min_length on', async () => {
+  it('compresses only the listed types, and only from min_length bytes on', async () => {
     serve(json, { 'Content-Type': 'image/png' })
     expect((await get('gzip')).headers).not.have.any.keys('content-encoding', 'vary')
     serve('x'.repeat(1023))
@@ -152,13 +152,13 @@ describe('compression', () => {
     })
   }
 
-  it('cuts the response if the service does', async () => {
+  it('aborts the response if the service does', async () => {
     const { service, body } = await openStream('gzip')
     service.write('half', () => service.destroy())
     expect(String(await nextEvent(body, 'error'))).include('aborted')
   })
 
-  it('passes on the last line before the service cuts the response', async () => {
+  it('passes on the last line before the service aborts the response', async () => {
     const { service, body } = await openStream('gzip')
     const chunks: Buffer[] = []
     body.on('data', (chunk) => chunks.push(chunk))
@@ -168,7 +168,7 @@ describe('compression', () => {
     expect(String(gunzipSync(Buffer.concat(chunks), { finishFlush: constants.Z_SYNC_FLUSH }))).equal('last\n')
   })
 
-  it('passes on that line over HTTP/2, too', async () => {
+  it('passes on the last line before an abort over HTTP/2, too', async () => {
     plugin.upstream.answer = (_request, response) => {
       response.writeHead(200, { 'Content-Type': 'text/plain' }).flushHeaders()
       response.socket?.end('5\r\nlast\n\r\nzz\r\n')
@@ -188,7 +188,7 @@ describe('compression', () => {
       expect((await get('gzip', ['If-None-Match', `W/"b", "a~br", ${etag}`])).headers).include({ etag })
   })
 
-  it("gives the service its own ETag in a client's conditions, unless they ask for a range", async () => {
+  it("restores the service's own ETag in a client's conditional headers, unless the client requests a range", async () => {
     serve(json, { ETag: '"a"' })
     const etag = (await get('br')).headers.etag as string
     plugin.upstream.answer = ({ headers }, response) => void response.end(JSON.stringify(headers))
@@ -246,7 +246,7 @@ describe('compression', () => {
         })
   })
 
-  it('sends large bodies plain while all compressors are in use, until a client leaves @slow', async () => {
+  it('sends large bodies uncompressed while all compressors are in use, until a client disconnects @slow', async () => {
     const streams = []
     for (let i = 0; i < openCompressorsMax; i++) streams.push(await openStream('gzip'))
     try {
@@ -262,7 +262,7 @@ describe('compression', () => {
     }
   })
 
-  describe('by a custom plugin', () => {
+  describe('with a Content-Encoding set by a custom plugin', () => {
     const label = (response: PluginResponse) => response.headers.set('Content-Encoding', 'gzip')
     const ways: Record<string, typeof edit> = {
       'before changeBody'(response) {

@@ -112,7 +112,7 @@ describe('correlation-id', () => {
         expect(unknown.headers['x-all']).match(/#\d$/)
       })
 
-      it('names connection and request with the generator tracker, and log records name the id', async () => {
+      it('identifies connection and request with the tracker generator, and includes the id in log records', async () => {
         await add({ generator: 'tracker' })
         setup.configure('recorder', {})
         const ids = [seen(await get()), seen(await get())]

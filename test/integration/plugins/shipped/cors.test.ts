@@ -31,11 +31,11 @@ describe('cors', () => {
   const sendFrom = (origin: string, ...headers: string[]) => send('GET', 'Origin', origin, ...headers)
   const preflight = (...headers: string[]) =>
     send('OPTIONS', 'Origin', page, 'Access-Control-Request-Method', 'PUT', ...headers)
-  /** What concerns browsers, by lower-case name. */
+  /** Returns the CORS headers, by lower-case name. */
   const told = ({ headers }: RawResponse) =>
     Object.fromEntries(Object.entries(headers).filter(([name]) => /^access-control-|^vary$/.test(name)))
 
-  /** An upstream with a mind of its own. */
+  /** An upstream that sets its own CORS headers. */
   const opinionated = () => {
     upstream.answer = (request, response) =>
       response
@@ -118,7 +118,7 @@ describe('cors', () => {
       })
     })
 
-    it('keeps preflight requests from the upstream, and replaces its CORS headers [contract 383]', async () => {
+    it("does not forward preflight requests, and replaces the upstream's CORS headers [contract 383]", async () => {
       await add(full)
       expect((await preflight()).status).equal(status)
       expect(upstream.requests).equal(0)
@@ -159,7 +159,7 @@ describe('cors', () => {
       expect((await preflight()).status).equal(status)
     })
 
-    it('lists header names in place of *, which is no wildcard with credentials', async () => {
+    it('lists header names in place of *, which is not a wildcard with credentials', async () => {
       await add({ ...full, headers: ['*'], exposed_headers: ['*'] })
       const answered = await preflight('Access-Control-Request-Headers', 'x-own,authorization')
       expect(told(answered)).include({ 'access-control-allow-headers': 'x-own,authorization' })
@@ -168,7 +168,7 @@ describe('cors', () => {
       expect(String(exposed).split(',')).include.members(['x-own', 'x-other']).not.include('*')
     })
 
-    it('takes * for a domain and the names below it, and allows no other', async () => {
+    it('treats * as a wildcard for a domain and its subdomains, and allows no other origin', async () => {
       const origin = 'http://*.example:3000'
       await add(model.isApi ? { origin } : { origins: [origin] })
       opinionated()
@@ -181,7 +181,7 @@ describe('cors', () => {
 
     if (model.isApi) return
 
-    it('takes * for any port, and an origin with a slash or capitals as browsers send it', async () => {
+    it('treats * as any port, and normalizes an origin with a slash or capitals as browsers send it', async () => {
       await add({ origins: ['http://localhost:*', 'https://App.test/'] })
       for (const sent of ['http://localhost', 'http://localhost:5173', 'https://app.test'])
         expect(told(await sendFrom(sent))).include({ 'access-control-allow-origin': sent })
@@ -199,7 +199,7 @@ describe('cors', () => {
         expect(pluginWarnings(forRoutes, { origins: [wrong] })[0]).include(`browsers never send '${wrong}'`)
     })
 
-    it('takes only an OPTIONS request with an origin and a method for a preflight', async () => {
+    it('treats only an OPTIONS request with an origin and a requested method as a preflight', async () => {
       await add({})
       for (const header of ['Origin', 'Access-Control-Request-Method'])
         expect(told(await send('OPTIONS', header, 'x'))).deep.equal({ 'access-control-allow-origin': '*' })
@@ -213,7 +213,7 @@ describe('cors', () => {
       expect(told(await preflight())).not.have.property(name)
     })
 
-    it('names the origin in place of * to requests with credentials', async () => {
+    it('sends the origin in place of * to requests with credentials', async () => {
       await add({ origins: ['http://a.test', '*'], credentials: true })
       expect(told(await sendFrom(page))).deep.equal({
         'access-control-allow-origin': page,
@@ -235,7 +235,7 @@ describe('cors', () => {
       'http://d1.test.evil.test': undefined,
       'http://other.test': undefined,
     }
-    it('allows one of several origins, which can be regular expressions for the host or all', async () => {
+    it('allows one of several origins, which can be regular expressions for the host or the entire origin', async () => {
       await add({ origins })
       opinionated()
       for (const [origin, expected] of Object.entries(allowed)) {
@@ -245,7 +245,7 @@ describe('cors', () => {
       expect(told(await preflight())).not.have.property('access-control-allow-origin')
     })
 
-    it('takes a list of header names as one entry', async () => {
+    it('accepts a list of header names in a single entry', async () => {
       await add({ headers: ['Accept, Content-Type', 'X-A'], exposed_headers: ['a,b'] })
       expect(told(await preflight())).include({ 'access-control-allow-headers': 'Accept, Content-Type,X-A' })
       expect(told(await sendFrom(page))).include({ 'access-control-expose-headers': 'a,b' })
@@ -253,7 +253,7 @@ describe('cors', () => {
         expect(await add({ headers: [entry] }).catch(String)).contain('header name')
     })
 
-    it('refuses a malformed regular expression', async () => {
+    it('rejects a malformed regular expression', async () => {
       const error = await add({ origins: ['http://a.test', '(['] }).catch(String)
       expect(error).contain("'([' is not a valid regex")
       expect(await add({ origins: ['(?!a).*'] }).catch(String)).contain("'(?!a).*' is not supported: ")

@@ -39,7 +39,7 @@ describe('file-log', () => {
       .map((line) => JSON.parse(line))
 
   forEachModel((model) => {
-    it('writes a record for every request, also refused ones, with client_ip and request headers [contract 455]', async () => {
+    it('writes a record for every request, also rejected ones, with client_ip and request headers [contract 455]', async () => {
       const upstream = await new Upstream().start()
       const gateway = await new TestGateway().start()
       const setup = new ModelSetup(model, gateway, upstream)
@@ -68,7 +68,7 @@ describe('file-log', () => {
       expect(await add(wrong).catch(String)).include(`expected the absolute path of a file, got '${wrong}'`)
   })
 
-  it('gives a slow reader five seconds at a stop', async () => {
+  it('gives a slow reader five seconds at shutdown', async () => {
     const clock = new ManualClock()
     let written = ''
     const write = ([first]: readonly Buffer[]) => {
@@ -94,7 +94,7 @@ describe('file-log', () => {
   })
 
   describe('file-log writer', () => {
-    /** Monotonic time is set by the test, so that a second passes when it says so. */
+    /** Monotonic time is set by the test, so that a second passes only when the test advances it. */
     let now = 0
     let lines: { sentence: string; fields: LogFields }[]
     let phases: Phases
@@ -183,7 +183,7 @@ describe('file-log', () => {
       expect(lines.map(({ fields }) => fields.dropped).filter(Boolean)).deep.equal([1])
     })
 
-    it('drops records while the disk is full, logs that, and continues when there is room', async function () {
+    it('drops records while the disk is full, logs that, and continues when there is space again', async function () {
       if (!existsSync('/dev/full')) this.skip()
       await symlink('/dev/full', path)
       log(1)

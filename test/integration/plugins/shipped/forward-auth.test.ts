@@ -55,7 +55,7 @@ describe('forward-auth', () => {
     expect(plugin.upstream.seen).deep.equal([])
   }
 
-  it('asks without the body, and passes an approved request on whole', async () => {
+  it('calls the auth service without the body, and forwards an approved request with its body', async () => {
     const headers = ['Cookie', 'a=1', 'Authorization', 'Bearer t', 'X-Other', 'x']
     expect((await plugin.send('/a?b=%20', headers, { method: 'PUT', body: 'text' })).status).equal(200)
     expect(questions).length(1)
@@ -74,7 +74,7 @@ describe('forward-auth', () => {
     expect(plugin.upstream.seen[0]).include({ method: 'PUT', body: 'text' })
   })
 
-  it("asks with the client's method and without its body, with preserve_method", async () => {
+  it("calls the auth service with the client's method and without its body, with preserve_method", async () => {
     await configure({ preserve_method: true })
     respond = (response) => response.writeHead(response.req.method === 'DELETE' ? 403 : 200).end('text')
     const methods = ['POST', 'DELETE', 'PATCH', 'OPTIONS', 'GET']
@@ -87,7 +87,7 @@ describe('forward-auth', () => {
     expect(plugin.upstream.seen[0]).include({ method: 'POST', body: 'text' })
   })
 
-  it('asks about the method that an earlier plugin has set', async () => {
+  it('sends the auth service the method that an earlier plugin has set', async () => {
     await configure({ preserve_method: true })
     const access = ['kong.service.request.set_method("DELETE")']
     const override = await plugin.setup.add('pre-function', { access })
@@ -98,7 +98,7 @@ describe('forward-auth', () => {
     ])
   })
 
-  it('answers a gRPC call with 401 in place of a redirect', async () => {
+  it('responds to a gRPC call with 401 in place of a redirect', async () => {
     const call = () => plugin.send('/', ['Content-Type', 'application/grpc'], { method: 'POST' })
     decide(302, { location: '/sign-in' })
     const { status, body } = await call()
@@ -107,7 +107,7 @@ describe('forward-auth', () => {
     expect((await call()).status).equal(400)
   })
 
-  it('takes only 2xx as an approval, and passes any status up to 499 to the client', async () => {
+  it('treats only 2xx as an approval, and passes any status up to 499 to the client', async () => {
     const statuses = []
     for (const status of [299, 300, 499]) {
       decide(status)
@@ -144,19 +144,19 @@ describe('forward-auth', () => {
     ])
   })
 
-  it('names the host without its final dot', async () => {
+  it('sends the host without its trailing dot', async () => {
     for (const host of ['Test.', 'test.:8000'])
       await ask(plugin.gateway.port, '/', { headers: ['Host', host] })
     expect(questions.map(({ headers }) => headers['x-forwarded-host'])).deep.equal(['test', 'test:8000'])
   })
 
-  it('refuses a path that only some servers read as leaving its folder', async () => {
+  it('rejects a path that only some servers read as leaving its folder', async () => {
     for (const rest of ['..%2fadmin', '%2e%2e%5Cadmin', '..\\admin', '..;/admin', 'a%2F..%2F..'])
       expect((await plugin.send(`/public/${rest}`)).status, rest).equal(400)
     expect((await plugin.send('/public/a%2Fb/1..2/..a')).status).equal(200)
   })
 
-  it('takes an approval with large tokens', async () => {
+  it('accepts an approval with large tokens', async () => {
     decide(200, { 'X-Token': 'a'.repeat(20_000) })
     expect((await plugin.send('/')).status).equal(200)
   })
@@ -180,7 +180,7 @@ describe('forward-auth', () => {
       .not.have.any.keys('remote-user', 'x-secret')
   })
 
-  it('passes redirects and refusals to the client', async () => {
+  it('passes redirects and rejections to the client', async () => {
     await configure({ client_headers: ['X-Reason', 'location'] })
     decide(302, { Location: 'https://login.test/?rd=a', 'Set-Cookie': ['a=1', 'b=2'], 'X-Secret': 's' })
     const redirect = await plugin.send('/')
@@ -199,7 +199,7 @@ describe('forward-auth', () => {
     expect(plugin.upstream.seen).deep.equal([])
   })
 
-  it('asks once if the configuration changes meanwhile', async () => {
+  it('calls the auth service only once if the configuration changes meanwhile', async () => {
     respond = async (response) => {
       await configure({ upstream_headers: ['Remote-User'] })
       response.setHeader('Remote-User', 'ada').end()
@@ -241,7 +241,7 @@ describe('forward-auth', () => {
     }
   })
 
-  it('asks again if the service closes an idle connection', async () => {
+  it('retries if the auth service closes an idle connection', async () => {
     await plugin.send('/')
     respond = (response) => {
       decide(200)
@@ -265,12 +265,12 @@ describe('forward-auth', () => {
     }
   })
 
-  it('refuses the request if the service is away', async () => {
+  it('rejects the request if the auth service is unreachable', async () => {
     await configure({ uri: `http://${await freeAddress()}` })
     await expectUnavailable()
   })
 
-  it('refuses the request if the service fails, or says too much', async () => {
+  it('rejects the request if the auth service fails, or its response is too large', async () => {
     decide(500)
     await expectUnavailable()
     respond = ({ socket }) => socket?.end('HTTP/1.1 101 Switching Protocols\r\n\r\n')
@@ -279,7 +279,7 @@ describe('forward-auth', () => {
     await expectUnavailable()
   })
 
-  it('refuses the request if the head or the body of the decision is late', async () => {
+  it('rejects the request if the headers or the body of the auth response are late', async () => {
     await configure({ timeout: 50 })
     respond = () => {}
     await expectUnavailable()
@@ -287,7 +287,7 @@ describe('forward-auth', () => {
     await expectUnavailable()
   })
 
-  it('refuses the request if the certificate of the service is unknown', async () => {
+  it("rejects the request if the auth service's certificate is untrusted", async () => {
     const server = createServer({ cert: certificate, key: certificateKey }, (_request, response) =>
       response.end(),
     )
@@ -300,7 +300,7 @@ describe('forward-auth', () => {
     }
   })
 
-  it('refuses configurations that cannot work', async () => {
+  it('rejects configurations that cannot work', async () => {
     expect(await plugin.refusalOf({ uri: 'auth:9091' })).include('http:// or https://')
     expect(await plugin.refusalOf({ uri: judge.url, upstream_headers: ['Content-Length'] })).include(
       'cannot be copied',

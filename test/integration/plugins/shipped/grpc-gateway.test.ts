@@ -118,7 +118,7 @@ describe('grpc-gateway', () => {
     expect(await received('SEARCH /?is_lent=false')).deep.equal({})
   })
 
-  it('takes the whole message from a body, or one field beside the query', async () => {
+  it('takes the whole message from a body, or one field from the body and the rest from the query', async () => {
     expect(await received('POST /books/a?price=1', '\uFEFF{"book_id": 9007199254740993}')).deep.equal({
       name: 'a',
       book_id: '9007199254740993',
@@ -135,7 +135,7 @@ describe('grpc-gateway', () => {
     expect(await received('SEARCH /?name=1965-08-01T10:00:00')).deep.equal({ name: '1965-08-01T10:00:00' })
   })
 
-  it('takes {} for an empty list, and no other object', async () => {
+  it('accepts {} as an empty list, and no other object', async () => {
     expect(await received('POST /books/a', '{"tags":{},"book_id":9007199254740993}')).deep.equal({
       name: 'a',
       book_id: '9007199254740993',
@@ -159,12 +159,12 @@ describe('grpc-gateway', () => {
     )
   })
 
-  it('prefers a path with a verb, and gives the messages of a stream as lines', async () => {
+  it('prefers a path with a verb, and returns the messages of a stream as lines', async () => {
     const { body } = await send('GET /books/dune:twice')
     expect(body.match(/.*\n/g)?.map((line) => JSON.parse(line).name)).deep.equal(['dune', 'dune'])
   })
 
-  it('refuses paths that the file lacks, also for clients of gRPC', async () => {
+  it('rejects paths that the file lacks, also for clients of gRPC', async () => {
     for (const line of ['GET /books', 'GET /books/', 'GET /books/a/b', 'PUT /books/a', 'DELETE /files'])
       expect(await refusal(line)).equal(`the .proto file has no method for ${line}`)
     const { headers } = await send('POST /test.Echo/many', '\0\0\0\0\x011', [
@@ -174,7 +174,7 @@ describe('grpc-gateway', () => {
     expect(headers['grpc-status']).not.equal('0')
   })
 
-  it('refuses values that do not fit the message', async () => {
+  it('rejects values that do not fit the message', async () => {
     expect(await refusal('POST /books/a', '{')).match(/^the body is not JSON: /)
     for (const body of ['[]', '1', '"a"'])
       expect(await refusal('POST /books/a', body)).equal('a message must be an object of JSON')
@@ -183,7 +183,7 @@ describe('grpc-gateway', () => {
     expect(await refusal('SEARCH /?price=1&price=2')).equal('price takes one value')
   })
 
-  it('refuses an unknown name of an enum wherever it stands @slow', async () => {
+  it('rejects an unknown enum name wherever it occurs @slow', async () => {
     const note = { '@type': 'type.googleapis.com/test.Author', best_genre: 'poem' }
     const bodies = [
       { genres: ['NOVEL', 'poem'] },
@@ -208,7 +208,7 @@ describe('grpc-gateway', () => {
     })
   })
 
-  it('takes a parameter without a value as empty, or as true for a boolean', async () => {
+  it('treats a parameter without a value as empty, or as true for a boolean', async () => {
     expect(await received('SEARCH /?name&tags&is_lent&is_rare')).deep.equal({
       tags: [''],
       is_lent: true,
@@ -216,7 +216,7 @@ describe('grpc-gateway', () => {
     })
   })
 
-  it('takes the names of a field mask in both spellings', async () => {
+  it('accepts the names of a field mask in both spellings', async () => {
     const { mask } = await received('SEARCH /?mask=main_author.full_name,bookId')
     expect(mask).equal('mainAuthor.fullName,bookId')
   })
@@ -239,14 +239,14 @@ describe('grpc-gateway', () => {
     }
   })
 
-  it('refuses all calls without a file', async () => {
+  it('rejects all calls without a .proto file', async () => {
     await configure(server.port, {})
     expect(await refusal('GET /books/a')).equal(
       'transcoding requests require a .proto file defining the service',
     )
   })
 
-  it('answers preflights', async () => {
+  it('responds to preflight requests', async () => {
     const asked = ['Access-Control-Request-Headers', 'authorization']
     const { status, headers } = await send('OPTIONS /books/a', undefined, asked)
     expect(status).equal(200)
@@ -256,7 +256,7 @@ describe('grpc-gateway', () => {
     })
   })
 
-  it('gives a failed call the status of HTTP, and the reason in headers', async () => {
+  it('maps a failed call to an HTTP status, and puts the reason in headers', async () => {
     const { status, headers, body } = await send('GET /failure')
     expect([status, headers['grpc-status'], headers['grpc-message'], body]).deep.equal([
       400,
@@ -289,12 +289,12 @@ describe('grpc-gateway', () => {
     }
   })
 
-  it("leaves the gateway's own response if the service is away", async () => {
+  it("passes on the gateway's own error response if the service is unreachable", async () => {
     await configure(await freePort())
     expect((await send('GET /books/a')).status).equal(502)
   })
 
-  it('names the rule of a file that cannot work', async () => {
+  it('reports the invalid rule of a .proto file', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'troop-proto-'))
     const path = join(folder, 'a.proto')
     const faultOf = async (rule: string) => {

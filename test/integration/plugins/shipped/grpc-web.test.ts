@@ -49,7 +49,7 @@ describe('grpc-web', () => {
   const call = async (method: string, message: string, type = 'application/grpc-web+proto', prefix = '') => {
     const isText = type.includes('text')
     const bytes = frame(message)
-    // In two parts, each with an end of its own.
+    // The base64 text has two parts, each with its own padding.
     const body = isText
       ? [bytes.subarray(0, 4), bytes.subarray(4)].map((part) => part.toString('base64')).join('')
       : bytes
@@ -96,7 +96,7 @@ describe('grpc-web', () => {
     ])
   })
 
-  it('answers preflights', async () => {
+  it('responds to preflight requests', async () => {
     await configure({ allow_origin_header: 'https://app.test' })
     const { status, headers, body } = await plugin.send('/', ['Origin', 'https://app.test'], {
       method: 'OPTIONS',
@@ -143,7 +143,7 @@ describe('grpc-web', () => {
     }
   })
 
-  it('sends the path that the route leaves only with pass_stripped_path', async () => {
+  it('sends the stripped path only with pass_stripped_path', async () => {
     const statusOf = async () =>
       /grpc-status:(\d+)/.exec((await call('one', 'a', undefined, '/api')).decoded)?.[1]
     await configure({}, { paths: ['/api'] })
@@ -152,7 +152,7 @@ describe('grpc-web', () => {
     expect(await statusOf()).equal('0')
   })
 
-  it('refuses other types, and text that is not base64', async () => {
+  it('rejects other types, and text that is not base64', async () => {
     expect(await post('text/plain', 'x')).match(/^400 unknown Content-Type: expected application\/grpc-web/)
     expect(await post('application/grpc-web-text', 'AAA')).equal('400 the body is not in base64')
     expect(await post('application/json', '{}')).equal(
@@ -202,7 +202,7 @@ describe('grpc-web', () => {
       )
     })
 
-    it('translates every type of field, and takes names in both spellings', async () => {
+    it('translates every type of field, and accepts names in both spellings', async () => {
       const given = {
         name: 'Ä',
         bornAt: '1815-12-10T00:00:00Z',
@@ -232,7 +232,7 @@ describe('grpc-web', () => {
       )
     })
 
-    it('tells clients the status of a failed call in the head if there are no frames', async () => {
+    it("reports a failed call's status in the response headers if there are no frames", async () => {
       const { status, headers, body } = await plugin.send('/test.Echo/fail', ['Content-Type', json], {
         method: 'POST',
         body: '{}',
@@ -281,7 +281,7 @@ describe('grpc-web', () => {
         ['a stream without messages', 'twice', undefined],
       ] as const
       for (const [name, method, message] of failures)
-        it(`tells scripts the status in the trailers of ${name} @slow`, async () => {
+        it(`reports the status to browser scripts in the trailers of ${name} @slow`, async () => {
           respond = endWith({ 'grpc-status': '7', 'grpc-message': 'no' }, message)
           const { headers, body } = await callJson(method)
           expect(headers).include({ 'grpc-status': '7', 'grpc-message': 'no' })
@@ -319,7 +319,7 @@ describe('grpc-web', () => {
         })
       })
 
-      it('does not take a missing status for success', async () => {
+      it('does not treat a missing status as success', async () => {
         respond = endWith({ 'x-other': 'a' })
         expect((await call('one', 'a')).decoded).include('grpc-status:2\r\n')
       })
@@ -333,7 +333,7 @@ describe('grpc-web', () => {
           expect(await post(type, '')).equal('503 no healthy upstream')
       })
 
-      it('responds 502 to a call that breaks off before its message @slow', async () => {
+      it('responds with 502 to a call that is aborted before its message @slow', async () => {
         respond = (stream) => {
           stream.respond(head)
           stream.write(frame('abc').subarray(0, 6), () => stream.destroy(new Error('broken')))
@@ -344,7 +344,7 @@ describe('grpc-web', () => {
       })
     })
 
-    it('refuses what is no message, and unknown methods', async () => {
+    it('rejects a body that is not a message, and unknown methods', async () => {
       expect(await post(json, '{"name":1}')).equal('400 .test.Person.name: expected string: 1')
       expect(await post(json, '{')).match(/^400 .*JSON/)
       expect(await post('application/grpc-web+json', 'abc')).equal('400 the last message is incomplete')
@@ -381,12 +381,12 @@ describe('grpc-web', () => {
       'no service': ['message A {}', 'FILE has no service with methods'],
     }
     for (const [name, [text, fault]] of Object.entries(faults))
-      it(`refuses a file with ${name}`, async () => {
+      it(`rejects a file with ${name}`, async () => {
         const path = await write('bad.proto', text)
         expect(await plugin.refusalOf({ proto: path })).include(`proto: ${fault.replace('FILE', path)}`)
       })
 
-    it('can be switched off when the file is gone', async () => {
+    it('can be switched off when the file has been deleted', async () => {
       const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
       const input = { name: 'grpc-web', config: { proto: `${folder}/none.proto` } }
       const prepare = async (enabled: boolean) =>
@@ -394,7 +394,7 @@ describe('grpc-web', () => {
       expect([await prepare(true), await prepare(false)]).deep.equal(['invalid', 'valid'])
     })
 
-    it('refuses files that are missing or are not .proto files', async () => {
+    it('rejects files that are missing or are not .proto files', async () => {
       expect(await plugin.refusalOf({ proto: `${folder}/none.proto` })).include(
         `no file ${folder}/none.proto`,
       )

@@ -46,7 +46,7 @@ describe('hmac-auth for a route', () => {
     return JSON.parse(reply.body).message
   }
 
-  it('verifies by the algorithm that the client names, if it is configured', async () => {
+  it('verifies by the algorithm that the client specifies, if it is configured', async () => {
     await setup.add('hmac-auth')
     for (const digest of ['sha1', 'sha256', 'sha384', 'sha512']) {
       const authorization = sign(digest, 'date', `date: ${date}`)
@@ -77,7 +77,7 @@ describe('hmac-auth for a route', () => {
     expect(await outcome({ authorization }, '/a?b=/')).equal(mismatch)
   })
 
-  it('refuses other algorithms than the configured ones, and unsigned headers that have to be signed', async () => {
+  it('rejects other algorithms than the configured ones, and unsigned headers that have to be signed', async () => {
     await setup.add('hmac-auth', { algorithms: ['hmac-sha512'], enforce_headers: ['date', 'x-a'] })
     const text = `date: ${date}\nx-a: 1`
     const signed = (digest: string, names = 'date x-a') => ({
@@ -89,7 +89,7 @@ describe('hmac-auth for a route', () => {
     expect(await outcome(signed('sha512', 'date'))).equal(unverifiable)
   })
 
-  it('refuses a verified signature in a repeated header, and once its algorithm is not allowed', async () => {
+  it('rejects a verified signature in a repeated header, and once its algorithm is not allowed', async () => {
     const plugin = await setup.add('hmac-auth')
     const authorization = sign('sha1', 'date', `date: ${date}`)
     expect(await outcome({ authorization })).equal('bob')
@@ -99,7 +99,7 @@ describe('hmac-auth for a route', () => {
     expect(await outcome({ authorization })).equal(unverifiable)
   })
 
-  it('refuses an enforced date that is old or missing, although Date is recent', async () => {
+  it('rejects an enforced date that is old or missing, although Date is recent', async () => {
     await setup.add('hmac-auth', { enforce_headers: ['x-date'] })
     const authorization = sign('sha256', 'x-date', `x-date: ${longAgo}`)
     expect(await outcome({ 'x-date': longAgo, authorization })).equal(noDate)

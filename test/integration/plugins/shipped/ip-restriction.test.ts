@@ -24,7 +24,7 @@ describe('ip-restriction for a route', () => {
         expect((await plugin.send('/', ['X-Forwarded-For', address])).status, address).equal(status)
     })
 
-  it('names the address, or says what is configured', async () => {
+  it("reports the client's address in the rejection, or the configured message", async () => {
     await plugin.configure({ deny: ['5.5.5.5'] })
     const send = async () => {
       const { status, body } = await plugin.send('/', ['X-Forwarded-For', '5.5.5.5'])
@@ -35,7 +35,7 @@ describe('ip-restriction for a route', () => {
     expect(await send()).deep.equal([404, 'Nothing here'])
   })
 
-  it('refuses lists without a valid address, and a status that is no error', async () => {
+  it('rejects lists without a valid address, and a status that is not an error', async () => {
     expect(await plugin.refusalOf({})).contain("non-empty: 'config.allow', 'config.deny'")
     expect(await plugin.refusalOf({ allow: ['1.2.3.400'] })).contain("invalid ip or cidr range: '1.2.3.400'")
     expect(await plugin.refusalOf({ allow: ['::1'], status: 200 })).contain('between 400 and 599')

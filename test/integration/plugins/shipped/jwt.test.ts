@@ -1,4 +1,5 @@
-// jwt on real sockets. Good tokens are made by jose, a library of others; bad ones by hand.
+// jwt on real sockets. Valid tokens come from the third-party library jose, and invalid ones are built by
+// hand.
 import { constants, createHmac, generateKeyPairSync, type KeyObject, sign as signBytes } from 'node:crypto'
 import { expect } from 'chai'
 import { SignJWT } from 'jose'
@@ -80,7 +81,7 @@ describe('jwt for a route', () => {
     })
   }
 
-  it('finds the token in configured headers, parameters and cookies alone', async () => {
+  it('looks for the token only in the configured headers, parameters and cookies', async () => {
     const none = [401, 'Bearer', { message: 'Unauthorized' }]
     await setup.add('jwt')
     expect(await outcome(bearer(good))).equal('bob')
@@ -116,7 +117,7 @@ describe('jwt for a route', () => {
       upstream_headers_names: ['X-User', 'X-Roles'],
     }
 
-    /** @param claims  JSON, since a number of JavaScript would lose digits */
+    /** @param claims  JSON, since a JavaScript number would lose digits */
     async function headersFor(claims: string | undefined, method = 'GET'): Promise<JsonObject> {
       const signed = `${encodedPart({ alg: 'HS256' })}.${Buffer.from(`{"iss":"bobs"${claims}}`).toString('base64url')}`
       const token = `${signed}.${createHmac('sha256', secret).update(signed).digest('base64url')}`
@@ -140,7 +141,7 @@ describe('jwt for a route', () => {
       [',"sub":null', {}],
       ['', {}],
     ] as const)
-      it(`passes {${claims.slice(1)}} on, and nothing of the client's`, async () => {
+      it(`forwards {${claims.slice(1)}} as headers, and none of the client's values`, async () => {
         await setup.add('jwt', config)
         expect([await headersFor(claims), await headersFor(claims)]).to.deep.equal([expected, expected])
       })
@@ -150,7 +151,7 @@ describe('jwt for a route', () => {
       expect([await headersFor(undefined), await headersFor(undefined, 'OPTIONS')]).to.deep.equal([{}, {}])
     })
 
-    it('refuses lists of different lengths', async () => {
+    it('rejects lists of different lengths', async () => {
       const refusal = await setup.add('jwt', { ...config, upstream_headers_names: ['X-User'] }).catch(String)
       expect(refusal).to.include('must have the same length')
     })
@@ -170,12 +171,12 @@ describe('jwt for a route', () => {
     expect(await outcome(headers)).deep.equal(refused({ message: 'Multiple tokens provided' }))
   })
 
-  it('names a signature that cannot be decoded', async () => {
+  it('reports a signature that cannot be decoded', async () => {
     await setup.add('jwt')
     expect(await outcome(bearer(`${good}!`))).deep.equal(refused({ message: 'Bad token; invalid signature' }))
   })
 
-  it('accepts one token in several places, and refuses different ones', async () => {
+  it('accepts one token in several places, and rejects different ones', async () => {
     await setup.add('jwt', { cookie_names: ['tok'], header_names: ['x-token'] })
     const headers = { cookie: `a=b; tok=${good}`, 'x-token': `Bearer ${good}` }
     expect(await outcome(headers, `/?jwt=${good}`)).equal('bob')
@@ -193,7 +194,7 @@ describe('jwt for a route', () => {
     expect(await outcome(token({ kid: 'x' }))).deep.equal([401, challenge, unknown])
   })
 
-  it('refuses a token that has expired, also if it was accepted before, or lives too long', async () => {
+  it('rejects a token that has expired, also if it was accepted before, or whose lifetime is too long', async () => {
     await setup.add('jwt', { claims_to_verify: ['exp'], maximum_expiration: 60 })
     const lasting = (seconds: number) => bearer(signedToken({ iss: 'bobs', exp: now + seconds }, secret))
     expect(await outcome(lasting(60))).equal('bob')
@@ -203,7 +204,7 @@ describe('jwt for a route', () => {
     expect(await outcome(lasting(60))).deep.equal(refused({ exp: 'token expired' }))
   })
 
-  it('refuses a cached token once the secret has changed', async () => {
+  it('rejects a cached token once the secret has changed', async () => {
     await setup.add('jwt')
     const row = addSecret({ key: 'changing' })
     const token = bearer(signedToken({ iss: 'changing' }, secret))

@@ -69,7 +69,7 @@ describe('key-auth', () => {
       expect(answered.body.endsWith('\n')).equal(model.isApi)
     })
 
-    it('refuses an unknown key, in the query or in a header [contract 156]', async () => {
+    it('rejects an unknown key, in the query or in a header [contract 156]', async () => {
       expect(told(await get('/?apikey=wrong'))).deep.equal(wrongKey)
       expect(told(await get('/', 'apikey', 'wrong'))).deep.equal(wrongKey)
     })
@@ -82,7 +82,7 @@ describe('key-auth', () => {
       expect(told(posted)).deep.equal(noKey)
     })
 
-    it('finds and hides Api-Key under the name api_key, on routes alone', async () => {
+    it('finds and hides Api-Key under the name api_key, only on routes', async () => {
       configure({ key_names: ['api_key'], hide_credentials: true })
       const response = await get('/', 'Api-Key', 'right')
       if (model.isApi) expect(told(response)).deep.equal(noKey)
@@ -156,7 +156,7 @@ describe('key-auth', () => {
       expect(seen(await get('/a?%61pikey=right&b=')).url).equal('/a?b=')
     })
 
-    it('refuses a wrong key with hide_credentials [contract 166]', async () => {
+    it('rejects a wrong key with hide_credentials [contract 166]', async () => {
       configure({ hide_credentials: true })
       expect(told(await get('/?apikey=wrong'))).deep.equal(wrongKey)
     })
@@ -172,7 +172,7 @@ describe('key-auth', () => {
       expect(seen(reply).body === body).equal(true)
     })
 
-    it('refuses the next request after the consumer was deleted [contract 85]', async () => {
+    it('rejects the next request after the consumer was deleted [contract 85]', async () => {
       setup.remove('consumers', bob)
       expect(told(await get('/?apikey=right'))).deep.equal(wrongKey)
     })
@@ -182,7 +182,7 @@ describe('key-auth', () => {
       expect(await userOf('/?apikey=right')).equal('robert')
     })
 
-    it('responds with 503 while keys are unknown', async () => {
+    it('responds with 503 while keys cannot be looked up', async () => {
       gateway.catalog.onLookup = (key) => {
         if (key.includes('keyauth_credentials')) throw new LookupUnavailable(key)
       }
@@ -203,7 +203,7 @@ describe('key-auth', () => {
         expect((await get('/?apikey=wrong', 'apikey', 'wrong')).status).equal(403)
       })
 
-      it('ignores an empty key, and refuses a repeated one', async () => {
+      it('ignores an empty key, and rejects a repeated one', async () => {
         for (const query of ['apikey', 'apikey=', '&apikey&'])
           expect(told(await get(`/?${query}`)), query).deep.equal(noKey)
         expect((await get('/?apikey', 'apikey', 'right')).status).equal(200)
@@ -216,7 +216,7 @@ describe('key-auth', () => {
       return
     }
 
-    it('uses the first key by name, then in header, query and body', async () => {
+    it('chooses the key by the order of key names, and then by header, query and body', async () => {
       setup.addKey(setup.addConsumer('eve'), 'eves')
       configure({ key_in_body: true })
       expect(await userOf('/?apikey=eves', 'apikey', 'right')).equal('bob')
@@ -225,7 +225,7 @@ describe('key-auth', () => {
       expect(await post('/?X-Key=right', 'application/json', '{"apikey":"eves"}')).include({ user: 'eve' })
     })
 
-    it('refuses a repeated key, and ignores an empty one', async () => {
+    it('rejects a repeated key, and ignores an empty one', async () => {
       const duplicate = [401, 'Duplicate API key found']
       expect(told(await get('/?apikey=right&apikey=right'))).deep.equal(duplicate)
       expect(told(await get('/', 'apikey', 'right', 'apikey', 'right'))).deep.equal(duplicate)
@@ -287,7 +287,7 @@ describe('key-auth', () => {
       expect((await options()).status).equal(200)
     })
 
-    it('names the realm, with quotes escaped', async () => {
+    it('sends the realm, with quotes escaped', async () => {
       configure({ realm: 'my "realm"' })
       expect((await get('/')).headers['www-authenticate']).equal('Key realm="my \\"realm\\""')
     })
@@ -301,7 +301,7 @@ describe('key-auth', () => {
       expect(told(await get('/', 'apikey', 'short'))).deep.equal(wrongKey)
     })
 
-    it('names the credential, and removes forged names', async () => {
+    it('identifies the credential to the upstream, and removes forged identity headers', async () => {
       const forged = [
         'X-Credential-Identifier',
         'x',
@@ -323,7 +323,7 @@ describe('key-auth', () => {
         configure({ anonymous: 'nobody' })
       })
 
-      it('lets requests without a right key pass as that consumer', async () => {
+      it('lets requests without a valid key pass as that consumer', async () => {
         for (const name of ['nobody', anonymous.id as string]) {
           configure({ anonymous: name })
           for (const key of [[], ['apikey', 'wrong'], ['apikey', 'right', 'apikey', 'right']]) {
@@ -348,7 +348,7 @@ describe('key-auth', () => {
         expect(line?.fields).deep.equal({ requests: 1, error: 'nobody' })
       })
 
-      it('responds with 503 while consumers are unknown', async () => {
+      it('responds with 503 while consumers cannot be looked up', async () => {
         gateway.catalog.onLookup = (key) => {
           if (key.includes('consumers')) throw new LookupUnavailable(key)
         }

@@ -1,4 +1,4 @@
-// Connections to directories that do what a good one does not.
+// Tests connections to misbehaving LDAP directories.
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { createSecureContext, TLSSocket } from 'node:tls'
 import { expect } from 'chai'
@@ -15,9 +15,7 @@ describe('LDAP client', () => {
   let directory: Directory
   let connections: number
 
-  /**
-   * @param hear  what it does with the messages that come on one connection, the first of which has the id 1
-   */
+  /** @param hear  handles the messages of one connection, the first of which has the id 1 */
   const start = async (
     hear: (socket: Socket, id: number) => void,
     options: Partial<DirectoryOptions> = {},
@@ -77,8 +75,8 @@ describe('LDAP client', () => {
     const what = { true: 'a correct password', false: 'a wrong password', undefined: 'an error' }[
       String(isRight)
     ]
-    it(`takes result code ${code} as ${what}`, async () => {
-      await start((socket, id) => socket.write(answer(id, bind, code)))
+    it(`treats result code ${code} as ${what}`, async () => {
+      await start((socket, id) => socket.write(ldapResponse(id, bind, code)))
       if (isRight === undefined) expect(await failure()).equal(`result code ${code}: because`)
       else expect(await ask()).equal(isRight)
     })
@@ -86,7 +84,7 @@ describe('LDAP client', () => {
 
   it('parses a response that arrives byte by byte', async () => {
     await start(async (socket, id) => {
-      for (const byte of answer(id, bind, 0)) {
+      for (const byte of ldapResponse(id, bind, 0)) {
         socket.write(Buffer.from([byte]))
         await new Promise((resolve) => setImmediate(resolve))
       }
@@ -95,14 +93,14 @@ describe('LDAP client', () => {
   })
 
   const strange: [what: string, bytes: (id: number) => Buffer, message: RegExp][] = [
-    ['of another request', (id) => answer(id + 1, bind, 0), /does not match the request/],
-    ['of another kind', (id) => answer(id, extended, 0), /does not match the request/],
+    ['of another request', (id) => ldapResponse(id + 1, bind, 0), /does not match the request/],
+    ['of another kind', (id) => ldapResponse(id, extended, 0), /does not match the request/],
     ['that is not LDAP', () => Buffer.from('HTTP/1.1 200 OK\r\n\r\n'.repeat(20)), /invalid LDAP message/],
     ['that has no end', () => Buffer.from([0x30, 0x84, 0x7f, 0xff, 0xff, 0xff]), /invalid LDAP message/],
   ]
   for (const [what, bytes, message] of strange) {
     it(`rejects a response ${what}, and opens another connection for the next login`, async () => {
-      await start((socket, id) => socket.write(connections === 1 ? bytes(id) : answer(id, bind, 0)))
+      await start((socket, id) => socket.write(connections === 1 ? bytes(id) : ldapResponse(id, bind, 0)))
       expect(await failure()).match(message)
       expect(await ask()).equal(true)
     })
@@ -111,7 +109,7 @@ describe('LDAP client', () => {
   it('replaces an idle connection that the directory has closed, without an error', async () => {
     await start((socket, id) => {
       if (connections === 1 && id === 2) socket.destroy()
-      else socket.write(answer(id, bind, 0))
+      else socket.write(ldapResponse(id, bind, 0))
     })
     expect(await ask()).equal(true)
     expect(await ask()).equal(true)
@@ -126,8 +124,8 @@ describe('LDAP client', () => {
 
   it('closes a connection after an unexpected message', async () => {
     await start((socket, id) => {
-      // The second one would be the answer to the bind that follows.
-      socket.write(Buffer.concat([answer(id, bind, 49), answer(id + 1, bind, 0)]))
+      // The second message would be mistaken for the response to the next bind.
+      socket.write(Buffer.concat([ldapResponse(id, bind, 49), ldapResponse(id + 1, bind, 0)]))
     })
     expect(await ask()).equal(false)
     expect(await ask()).equal(false)
@@ -138,7 +136,7 @@ describe('LDAP client', () => {
     const waiting: (() => void)[] = []
     let full = Promise.withResolvers<void>()
     await start((socket, id) => {
-      waiting.push(() => socket.write(answer(id, bind, 0)))
+      waiting.push(() => socket.write(ldapResponse(id, bind, 0)))
       if (waiting.length === 16) full.resolve()
     })
     const asked = Promise.all(Array.from({ length: 48 }, ask))
@@ -165,16 +163,16 @@ describe('LDAP client', () => {
     expect(directory.isUnused).equal(true)
   })
 
-  /** Answers every bind with `code`, once it is encrypted. */
+  /** Responds to every bind with `code`, once it is encrypted. */
   const encrypt = (socket: Socket, code: number) => {
     socket.removeAllListeners('data')
     const encrypted = new TLSSocket(socket, { isServer: true, cert: certificate, key: certificateKey })
     encrypted.on('error', () => {})
-    encrypted.on('data', (bytes: Buffer) => encrypted.write(answer(bytes[4] as number, bind, code)))
+    encrypted.on('data', (bytes: Buffer) => encrypted.write(ldapResponse(bytes[4] as number, bind, code)))
   }
 
   describe('LDAP client over TLS', () => {
-    /** Has the server begin with a handshake. */
+    /** Makes the server begin with a TLS handshake. */
     const startEncrypted = async (options: Partial<DirectoryOptions>) => {
       await start(() => {}, { encryption: 'tls', ...options })
       server.on('connection', (socket) => encrypt(socket, 0))
@@ -210,7 +208,7 @@ describe('LDAP client', () => {
     it('encrypts the connection, and verifies the certificate if configured', async () => {
       const verified = { encryption: 'starttls', verify: true, host: 'localhost' } as const
       await start((socket, id) => {
-        socket.write(answer(id, extended, 0))
+        socket.write(ldapResponse(id, extended, 0))
         encrypt(socket, 0)
       }, verified)
       expect(await ask()).equal(true)
@@ -221,7 +219,7 @@ describe('LDAP client', () => {
     it('sends no password if the certificate has another name', async () => {
       await start(
         (socket, id) => {
-          socket.write(answer(id, extended, 0))
+          socket.write(ldapResponse(id, extended, 0))
           encrypt(socket, 0)
         },
         { encryption: 'starttls', verify: true },
@@ -229,12 +227,12 @@ describe('LDAP client', () => {
       expect(await failure()).match(/does not match certificate/)
     })
 
-    it('sends no password if the directory refuses StartTLS', async () => {
+    it('sends no password if the directory rejects StartTLS', async () => {
       const seen: number[] = []
       await start(
         (socket, id) => {
           seen.push(id)
-          socket.write(answer(id, extended, 53))
+          socket.write(ldapResponse(id, extended, 53))
         },
         { encryption: 'starttls' },
       )
@@ -242,17 +240,17 @@ describe('LDAP client', () => {
       expect(seen).deep.equal([1])
     })
 
-    // Who is between can add to what comes in the clear: read as encrypted, it would be the answer to the
-    // bind.
+    // A man in the middle can append to the plaintext. If that were read as encrypted, it would pass as the
+    // response to the bind.
     const added: [what: string, bytes: Buffer][] = [
-      ['a complete response', answer(2, 0x61, 0)],
+      ['a complete response', ldapResponse(2, 0x61, 0)],
       ['the beginning of a response', beginningOf(2, 21)],
     ]
     for (const [what, bytes] of added) {
       it(`aborts when ${what} is added in plain text`, async () => {
         await start(
           (socket, id) => {
-            socket.write(Buffer.concat([answer(id, extended, 0), bytes]))
+            socket.write(Buffer.concat([ldapResponse(id, extended, 0), bytes]))
             encrypt(socket, 49)
           },
           { encryption: 'starttls' },
@@ -266,12 +264,12 @@ describe('LDAP client', () => {
 const bind = 0x61
 const extended = 0x78
 
-function answer(id: number, operation: number, code: number): Buffer {
+function ldapResponse(id: number, operation: number, code: number): Buffer {
   const result = [element(0x0a, Buffer.from([code])), text(''), text('because')]
   return element(0x30, integer(id), element(operation, ...result))
 }
 
-/** A success whose last text is what `missing` more bytes will be. */
+/** A success response whose last string still lacks `missing` bytes. */
 function beginningOf(id: number, missing: number): Buffer {
   const whole = element(
     0x30,

@@ -1,4 +1,5 @@
-// limit-conn beside plans and canaries, and while the configuration changes.
+// limit-conn combined with plans (limits of consumer groups) and canaries, and while the configuration
+// changes.
 import type { ServerResponse } from 'node:http'
 import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
@@ -10,7 +11,7 @@ import { route as model } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
 import { until } from '../../../support/wait.ts'
 
-describe('limit-conn among other plugins', () => {
+describe('limit-conn combined with other plugins', () => {
   let original: Upstream
   let other: Upstream
   let gateway: TestGateway
@@ -89,7 +90,7 @@ describe('limit-conn among other plugins', () => {
       await hold('outsider')
     })
 
-    it('sends the queue to the new port, in its order and counted once', async () => {
+    it("sends queued requests to the service's new port, in order and counted once", async () => {
       await add('rate-limiting', { year: 3, policy: 'local' })
       await add('rate-limiting-advanced', { limit: [3], window_size: [3600] })
       for (const path of ['/1', '/2', '/3']) await enqueue('ann', path)
@@ -98,7 +99,7 @@ describe('limit-conn among other plugins', () => {
       expect([other.requests, ...passed]).deep.equal([3, '/kept', '/1', '/2', '/3'])
     })
 
-    it('refuses a revoked key, and passes its place on', async () => {
+    it('rejects a revoked key, and passes its slot on', async () => {
       await enqueue('ann')
       await enqueue('bob')
       gateway.catalog.remove('gateway_keyauth_credentials', ({ key }) => key === 'ann')
@@ -120,7 +121,7 @@ describe('limit-conn among other plugins', () => {
       expect(await finish()).deep.equal([200, 200])
     })
 
-    it('frees the place of a limit that no longer applies', async () => {
+    it('frees the slot of a limit that no longer applies', async () => {
       await enqueue('ann', '/kept')
       await enqueue('bob', '/kept')
       remove('limit-conn')
@@ -128,7 +129,7 @@ describe('limit-conn among other plugins', () => {
       await until(() => kept.length === 2)
     })
 
-    it('does not block itself if a plan is added in front of the queue', async () => {
+    it("does not block itself if a consumer group's limit is added while requests are queued", async () => {
       await enqueue('ann')
       await add('limit-conn', { conn: 1, limit_by: 'consumer', ...queue }, gold)
       await enqueue('ann')
@@ -136,7 +137,7 @@ describe('limit-conn among other plugins', () => {
     })
   })
 
-  describe('with a plan', () => {
+  describe("with a plan (a consumer group's limit)", () => {
     it('keeps the limits of both the plan and the service', async () => {
       await add('limit-conn', { conn: 4 })
       await add('limit-conn', { conn: 3, limit_by: 'consumer', rejected_code: 429 }, gold)
@@ -147,7 +148,7 @@ describe('limit-conn among other plugins', () => {
       expect(JSON.stringify(told)).match(/3 slots for its consumer.*4 slots for its service/)
     })
 
-    it('takes no place of the service while it waits for one of the plan', async () => {
+    it('holds no slot of the service while it waits for a slot of the plan', async () => {
       await add('limit-conn', { conn: 2 })
       await add('limit-conn', { conn: 1, limit_by: 'consumer', ...queue }, gold)
       await hold('ann')
@@ -169,7 +170,7 @@ describe('limit-conn among other plugins', () => {
       add('canary', { upstream_port: other.port, percentage: 0, canary_by_header_name: 'canary' }),
     )
 
-    it('limits each variant by itself, also after the removal of the canary', async () => {
+    it('limits each variant separately, also after the removal of the canary', async () => {
       await add('limit-conn', { conn: 1 })
       await hold('ann', 'canary', 'always')
       expect(await call('bob', '/', 'canary', 'always')).equal(503)
@@ -188,7 +189,7 @@ describe('limit-conn among other plugins', () => {
       expect([await call('bob'), other.requests]).deep.equal([503, 0])
     })
 
-    it('gives a caller no second allowance', async () => {
+    it('does not give a caller a second allowance for the other variant', async () => {
       await add('limit-conn', { conn: 1, limit_by: 'consumer' })
       await hold('ann', 'canary', 'always')
       expect(await call('ann')).equal(503)

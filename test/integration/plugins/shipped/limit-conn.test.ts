@@ -59,7 +59,7 @@ describe('limit-conn', () => {
     return socket
   }
 
-  it('refuses a request while the places are taken, until the response has ended', async () => {
+  it('rejects a request while all slots are taken, until the response has ended', async () => {
     await plugin.configure({ conn: 1 })
     const first = await hold()
     kept.get('/kept')?.write('begun')
@@ -70,7 +70,7 @@ describe('limit-conn', () => {
     expect(await statusOf()).equal(200)
   })
 
-  it('lets the queue in by its order', async () => {
+  it('admits queued requests in order', async () => {
     await plugin.configure({ conn: 1, burst: 2, queue_timeout: 60_000 })
     const first = await hold()
     const second = hold('/kept/2')
@@ -85,14 +85,14 @@ describe('limit-conn', () => {
     expect((await third).status).equal(200)
   })
 
-  it('waits briefly for a place that is being released, even without a burst', async () => {
+  it('waits briefly for a slot that is being released, even without a burst', async () => {
     await plugin.configure({ conn: 1 })
     await hold()
     expect(await statusOf()).equal(503)
     expect(plugin.gateway.permits.counts.refused).include({ timeout: 1, full: 0 })
   })
 
-  it('ends a wait with the configured refusal', async () => {
+  it('ends a wait with the configured rejection', async () => {
     await plugin.configure({ conn: 1, burst: 1, queue_timeout: 5, rejected_code: 429, rejected_msg: 'Busy' })
     await hold()
     const { status, body } = await plugin.send('/')
@@ -100,7 +100,7 @@ describe('limit-conn', () => {
     expect(plugin.gateway.permits.counts.refused).include({ timeout: 1, full: 0 })
   })
 
-  it('takes a client that has left out of the queue, and closes the upstream request of one that held a place', async () => {
+  it('removes a disconnected client from the queue, and closes the upstream request of a client that held a slot', async () => {
     await plugin.configure({ conn: 1, burst: 1, queue_timeout: 60_000 })
     const holder = await sendAndStay('/kept')
     await until(() => kept.has('/kept'))
@@ -123,7 +123,7 @@ describe('limit-conn', () => {
     expect(plugin.gateway.permits.counts.refused).include({ timeout: 0 })
   })
 
-  it('limits the values of a header apart, also long ones and those that look like an address', async () => {
+  it('limits each value of a header separately, also long values and those that look like an address', async () => {
     await plugin.configure({ conn: 1, limit_by: 'header', header_name: 'x_tenant', policy: 'cluster' })
     const long = 'a'.repeat(4000)
     await hold('/kept/long', ['X-Tenant', long])
@@ -142,7 +142,7 @@ describe('limit-conn', () => {
 
   const changes: Record<string, JsonObject> = { 'the same key': {}, 'another key': { limit_by: 'ip' } }
   for (const [title, change] of Object.entries(changes))
-    it(`holds one place if access runs again with ${title}`, async () => {
+    it(`holds one slot if access runs again with ${title}`, async () => {
       await plugin.configure({ conn: 1 })
       meanwhile = () => plugin.configure({ conn: 1, ...change })
       const { end } = await hold()
@@ -151,7 +151,7 @@ describe('limit-conn', () => {
       await until(() => plugin.gateway.permits.counts.held === 0)
     })
 
-  it('shows in an explanation, and takes no place', async () => {
+  it('appears in the output of explain, without taking a slot', async () => {
     await plugin.configure({ conn: 1 })
     const question = { ...requestToExplain.parse({ url: 'http://test/' }), ports: { plain: 80, tls: 443 } }
     const told = await plugin.gateway.gateway.explain(question as never)
@@ -159,7 +159,7 @@ describe('limit-conn', () => {
     expect(await statusOf()).equal(200)
   })
 
-  it('refuses configurations without a limit or without the header', async () => {
+  it('rejects configurations without a limit or without the header', async () => {
     for (const config of [
       {},
       { conn: 0 },

@@ -1,4 +1,4 @@
-// mtls-auth on real sockets, with the certificates, lists and OCSP responses of openssl.
+// mtls-auth on real sockets, with the certificates, revocation lists and OCSP responses of openssl.
 import { X509Certificate } from 'node:crypto'
 import { connect } from 'node:http2'
 import { Agent } from 'node:https'
@@ -58,7 +58,7 @@ describe('mtls-auth', () => {
     requireProgram(this, 'openssl')
     issuing = new OpensslIssuer()
     root = issuing.authority('root')
-    // Only its key tells it from the real one.
+    // Only its key distinguishes it from the real CA.
     stranger = issuing.authority('root')
     alice = issuing.issue('/O=Shop, Inc./CN=alice', { by: root })
     upstream = await new Upstream().start()
@@ -105,7 +105,7 @@ describe('mtls-auth', () => {
     return { servername, rejectUnauthorized: false, ...(client && { cert: client.cert, key: client.key }) }
   }
 
-  /** Resolves with the consumer that the service is told of, or with the refusal. */
+  /** Resolves with the consumer that is reported to the service, or with the rejection. */
   async function send(client?: Issued, { headers = [], tls, ...rest }: RawRequest = {}): Promise<string> {
     const request = {
       ...rest,
@@ -125,7 +125,7 @@ describe('mtls-auth', () => {
   describe('identity', () => {
     const forged = ['X-Client-Cert-Dn', 'CN=boss', 'X_Client_Cert_San', 'boss', 'X-Client-Cert-San', 'boss']
 
-    it("names the consumer and the certificate to the service, in place of the client's headers", async () => {
+    it("identifies the consumer and the certificate to the service, in place of the client's headers", async () => {
       expect(await send(alice, { headers: forged })).equal('alice')
       expect(seen()).include({
         'x-client-cert-dn': 'CN=alice,O=Shop\\, Inc.',
@@ -134,12 +134,12 @@ describe('mtls-auth', () => {
       expect(JSON.stringify(seen())).not.include('boss')
     })
 
-    it('refuses clients without a certificate, with and without TLS', async () => {
+    it('rejects clients without a certificate, with and without TLS', async () => {
       expect(await send()).equal(missing)
       expect(outcomeOf(await ask(gateway.port, '/', { headers: ['Host', 'guarded.test'] }))).equal(missing)
     })
 
-    it('lets them pass as the anonymous consumer, without the headers of a certificate', async () => {
+    it('admits clients without a certificate as the anonymous consumer, without the headers of a certificate', async () => {
       add('consumers', { username: 'guest' })
       await configure({ anonymous: 'guest' })
       for (const client of [undefined, issuing.issue('/CN=alice', { by: stranger })]) {
@@ -191,13 +191,13 @@ describe('mtls-auth', () => {
       expect(await send(alice)).equal('passed')
     })
 
-    it('refuses a configuration without authorities, or with a proxy', async () => {
+    it('rejects a configuration without CAs, or with a proxy', async () => {
       const refusalOf = (config: JsonObject) => configure(config).then(() => 'accepted', String)
       expect(await refusalOf({ ca_certificates: [] })).include('ca_certificates')
       expect(await refusalOf({ http_proxy_host: 'proxy.test' })).include('through a proxy')
     })
 
-    it("drops Kong's san_dirname_matcher while it is unset, and names it otherwise", async () => {
+    it("drops Kong's san_dirname_matcher while it is unset, and reports it otherwise", async () => {
       for (const san_dirname_matcher of [null, []]) await configure({ san_dirname_matcher })
       const refusal = await configure({ san_dirname_matcher: ['CN'] }).catch(String)
       expect(refusal).include('Troop does not support this Kong field')
@@ -255,12 +255,12 @@ describe('mtls-auth', () => {
       ],
     }
     for (const [title, [reason, make]] of Object.entries(refused))
-      it(`refuses a certificate ${title}`, async () => {
+      it(`rejects a certificate ${title}`, async () => {
         expect(await send(make(), { tls: { ciphers: 'DEFAULT@SECLEVEL=0' } })).equal(failed)
         expect(reasons()).include(reason)
       })
 
-    it('follows intermediate authorities, and trusts one alone only with allow_partial_chain @slow', async () => {
+    it('follows intermediate CAs, and trusts one without its root only with allow_partial_chain @slow', async () => {
       const by = middle(`${isAuthority},pathlen:0`, 'keyUsage=critical,keyCertSign')
       const extensions = ['extendedKeyUsage=clientAuth', 'keyUsage=critical,digitalSignature']
       const client = issuing.issue('/CN=alice', { by, extensions })
@@ -278,12 +278,12 @@ describe('mtls-auth', () => {
       expect(await send(having('1.2.3.4=DER:616263'))).equal('alice')
     })
 
-    it('does not count the new key of an authority against its path length @slow', async () => {
+    it('does not count the new key of a CA against its path length @slow', async () => {
       const renewed = issuing.authority('middle', { by: middle(`${isAuthority},pathlen:0`) })
       expect(await send(below(renewed))).equal('alice')
     })
 
-    it('finds the valid chain beside a cross-signed copy of the root, in any order @slow', async () => {
+    it('finds the valid chain despite a cross-signed copy of the root, in any order @slow', async () => {
       const crossed = issuing.authority('root', {
         by: issuing.authority('older'),
         flags: ['-key', `${root.path}.key`],
@@ -295,14 +295,14 @@ describe('mtls-auth', () => {
       }
     })
 
-    it('finds the valid chain beside a copy of its issuer that has a fault @slow', async () => {
+    it('finds the valid chain despite an invalid copy of its issuer @slow', async () => {
       const by = middle(isAuthority)
       const weak = issuing.authority('middle', { by: root, flags: ['-key', `${by.path}.key`, '-sha1'] })
       await configure({ ca_certificates: [trust(weak), rootId] })
       expect(await send(below(by))).equal('alice')
     })
 
-    it('gives up on copies of an authority that sign each other and lead nowhere @slow', async () => {
+    it('gives up on copies of a CA that sign each other and lead nowhere @slow', async () => {
       const first = issuing.authority('loop')
       const copy = () => issuing.authority('loop', { by: first, flags: ['-key', `${first.path}.key`] })
       const own = below(first)
@@ -311,7 +311,7 @@ describe('mtls-auth', () => {
       expect(reasons()).include('too many')
     })
 
-    it('accepts limits on policies that the chain meets @slow', async () => {
+    it('accepts policy constraints that the chain meets @slow', async () => {
       const limits = ['policyConstraints=critical,inhibitPolicyMapping:0', 'inhibitAnyPolicy=critical,0']
       expect(await send(below(middle(isAuthority, ...limits)))).equal('alice')
       const by = middle(isAuthority, 'certificatePolicies=1.2.3,1.2.4', demandsPolicy)
@@ -320,7 +320,7 @@ describe('mtls-auth', () => {
       expect([await send(under('1.2.4')), await send(under('1.2.5'))]).deep.equal(['alice', failed])
     })
 
-    it('enforces limits on policies at their distance, also if they are not critical @slow', async () => {
+    it('enforces policy constraints at the specified depth, also if they are not critical @slow', async () => {
       const any = 'certificatePolicies=2.5.29.32.0'
       const own = ['certificatePolicies=1.2.3']
       const cases: [ofIssuer: string[], ofClient: string[], outcome: string][] = [
@@ -336,7 +336,7 @@ describe('mtls-auth', () => {
       }
     })
 
-    it('follows mappings of policies, unless an authority above forbids them @slow', async () => {
+    it('follows policy mappings, unless a higher CA forbids them @slow', async () => {
       const maps = [isAuthority, 'certificatePolicies=1.2.3', 'policyMappings=1.2.3:1.2.4']
       const cases: [limits: string, policy: string, outcome: string][] = [
         ['requireExplicitPolicy:0', '1.2.4', 'alice'],
@@ -353,7 +353,7 @@ describe('mtls-auth', () => {
       }
     })
 
-    it("follows a root's demand for a policy only if it is critical @slow", async () => {
+    it("enforces a root's explicit policy requirement only if it is critical @slow", async () => {
       for (const [demand, outcome] of [
         [demandsPolicy, failed],
         ['policyConstraints=requireExplicitPolicy:0', 'alice'],
@@ -364,7 +364,7 @@ describe('mtls-auth', () => {
       }
     })
 
-    it('holds the common name to name constraints, unless an alternative name has its form @slow', async () => {
+    it('checks the common name against name constraints, unless an alternative name has the same type @slow', async () => {
       const by = middle(isAuthority, 'nameConstraints=permitted;DNS:a.test')
       const beside = (name: string) =>
         send(issuing.issue('/CN=b.test', { by, extensions: [`subjectAltName=${name}`] }))
@@ -416,13 +416,13 @@ describe('mtls-auth', () => {
         }
       })
 
-    it('takes the intermediate certificates of a client whose authority is announced @slow', async () => {
+    it('accepts the intermediate certificates of a client whose CA is announced @slow', async () => {
       await configure({ send_ca_dn: true })
       const by = issuing.authority('middle', { by: root })
       expect(await send(issuing.issue('/CN=alice', { by }))).equal('alice')
     })
 
-    it('announces authorities that have signed each other, and still answers @slow', async () => {
+    it('announces CAs that have signed each other, and still responds @slow', async () => {
       const other = issuing.authority('other', { by: root })
       const crossed = issuing.authority('root', { by: other, flags: ['-key', `${root.path}.key`] })
       const ca_certificates = [trust(other), trust(crossed)]
@@ -430,7 +430,7 @@ describe('mtls-auth', () => {
       expect(await send(alice)).equal('alice')
     })
 
-    it('accepts a certificate only within its time, also on an open connection', async () => {
+    it('accepts a certificate only within its validity period, also on an open connection', async () => {
       aheadMs = -dayMs
       expect(await send(alice, { agent })).equal(failed)
       aheadMs = 0
@@ -439,7 +439,7 @@ describe('mtls-auth', () => {
       expect(await send(alice, { agent })).equal(failed)
     })
 
-    it('refuses an open connection once its authority is deleted', async () => {
+    it('rejects requests on an open connection once its CA is deleted', async () => {
       expect(await send(alice, { agent })).equal('alice')
       gateway.catalog.remove('gateway_ca_certificates', ({ id }) => id === rootId)
       expect(await send(alice, { agent })).equal(failed)
@@ -447,11 +447,11 @@ describe('mtls-auth', () => {
   })
 
   describe('server names', () => {
-    /** The guarded route sees a certificate only if the handshake has asked for it. */
+    /** The protected route sees a certificate only if the handshake has asked for it. */
     const isAsked = async (servername: string) => (await send(alice, { tls: { servername } })) === 'alice'
     const askedOf = (...names: string[]) => Promise.all(names.map(isAsked))
 
-    it('asks only for the names of guarded routes, as they change @slow', async () => {
+    it('requests a certificate only for the server names of protected routes, as those change @slow', async () => {
       expect(await askedOf('guarded.test', 'GUARDED.test', 'open.test', '')).deep.equal([
         true,
         true,
@@ -466,13 +466,13 @@ describe('mtls-auth', () => {
       expect(await isAsked('other.test')).equal(true)
     })
 
-    it('stops reading hellos when the last configuration is gone', () => {
+    it('stops inspecting ClientHello messages when the last configuration is deleted', () => {
       expect(gateway.gateway.needsHellos()).equal(true)
       gateway.catalog.remove('gateway_plugins', ({ id }) => id === 'mtls')
       expect(gateway.gateway.needsHellos()).equal(false)
     })
 
-    it('presents a reloaded certificate of the listener to clients that it asks', async () => {
+    it('presents a reloaded listener certificate to clients from which it requests a certificate', async () => {
       const server = issuing.issue('/CN=guarded.test', { by: root })
       expect(await send(alice)).equal('alice')
       gateway.tlsInbound.present({ certificate: server.cert, key: server.key })
@@ -487,13 +487,13 @@ describe('mtls-auth', () => {
       return (await Promise.all(all).finally(() => session.destroy())).map(outcomeOf)
     }
 
-    it('sends a client that reuses the HTTP/2 connection of an open name to a new one', async () => {
+    it('makes a client open a new connection if it reuses the HTTP/2 connection of an unprotected name', async () => {
       const [open, other] = await sendOnOne(tlsOf(alice, 'open.test'), 'open.test', 'guarded.test')
       expect([open, other?.slice(0, 3)]).deep.equal(['passed', '421'])
       expect(await sendOnOne(tlsOf(undefined), 'guarded.test:443')).deep.equal([missing])
     })
 
-    it("checks each request of a connection against its own route's authorities", async () => {
+    it("checks each request of a connection against its own route's CAs", async () => {
       const config = await route.complete('mtls-auth', { ca_certificates: [trust(stranger)] })
       const partner = add('routes', { service, hosts: ['partner.test'] })
       add('plugins', { name: 'mtls-auth', enabled: true, route: partner, config })
@@ -523,7 +523,7 @@ describe('mtls-auth', () => {
     after(() => issuer?.stop())
     beforeEach(() => configure({ revocation_check_mode: 'STRICT', cert_cache_ttl: 0 }))
 
-    it('reads the list once within cert_cache_ttl, and keeps a revocation through an outage @slow', async () => {
+    it('reads the CRL once within cert_cache_ttl, and keeps a revocation through an outage @slow', async () => {
       await configure({ cert_cache_ttl: dayMs / 4 })
       const before = issuer.requests
       reply = () => issuing.list(root, [alice])
@@ -537,7 +537,7 @@ describe('mtls-auth', () => {
       expect([await send(listed), issuer.requests - before]).deep.equal([failed, 3])
     })
 
-    it('keeps a verdict no longer than the list that it stems from', async () => {
+    it('caches a revocation result no longer than the CRL that it came from', async () => {
       await configure({ cert_cache_ttl: dayMs / 4 })
       aheadMs += dayMs / 4
       const extensions = [`crlDistributionPoints=URI:${issuer.url}/list`]
@@ -551,7 +551,7 @@ describe('mtls-auth', () => {
       expect(await send(second)).equal(failed)
     })
 
-    it('knows a revoked certificate in an outage, whichever form its signature has', async () => {
+    it('recognises a revoked certificate in an outage, whichever form its signature has', async () => {
       await configure({ cert_cache_ttl: 0 })
       reply = () => issuing.list(root, [listed])
       expect(await send(listed)).equal(failed)
@@ -567,7 +567,7 @@ describe('mtls-auth', () => {
       return [...groups.map(({ kind }) => kind), ...unknown]
     }
 
-    it('asks no issuer in a shadow run, and judges by the answers to real requests', async () => {
+    it('queries no issuer in a shadow run, and uses the results from real requests', async () => {
       await configure({ revocation_check_mode: 'SKIP' })
       const before = issuer.requests
       reply = () => undefined
@@ -578,13 +578,13 @@ describe('mtls-auth', () => {
       expect(await shadow(listed, strict)).deep.equal(['refused'])
     })
 
-    it('logs no refusal of a shadow run', async () => {
+    it('logs no rejection of a shadow run', async () => {
       await configure()
       expect(await shadow(alice, { ca_certificates: [trust(stranger)] })).deep.equal(['refused'])
       expect(reasons()).equal('')
     })
 
-    it('lets the mode decide if the issuer gives no answer', async () => {
+    it('follows the revocation check mode if the issuer does not respond', async () => {
       reply = () => undefined
       expect([await send(listed), await send(alice)]).deep.equal([failed, failed])
       await configure()
@@ -606,7 +606,7 @@ describe('mtls-auth', () => {
       return socket
     }
 
-    it('does not take a client that leaves for an outage of the issuer', async () => {
+    it("does not mistake a client's disconnect for an outage of the issuer", async () => {
       await configure({ revocation_check_mode: 'IGNORE_CA_ERROR' })
       const socket = await abandonCall()
       reply = () => issuing.list(root, [asked])
@@ -615,7 +615,7 @@ describe('mtls-auth', () => {
       expect(await next).equal(failed)
     })
 
-    it('learns of an outage although its clients give up before http_timeout', async () => {
+    it('detects an outage although its clients give up before http_timeout', async () => {
       await configure({ revocation_check_mode: 'IGNORE_CA_ERROR', cert_cache_ttl: 60_000 })
       const socket = await abandonCall()
       const { answer } = issuer
@@ -627,11 +627,11 @@ describe('mtls-auth', () => {
       socket.destroy()
       const outcome = await send(asked)
       issuer.answer = answer
-      // The responder, which takes a POST, is not asked again.
+      // The responder, which takes a POST, is not queried again.
       expect([outcome, methods]).deep.equal(['alice', ['GET']])
     })
 
-    it('asks no issuer with SKIP, or for a certificate that is not trusted', async () => {
+    it('queries no issuer with SKIP, or for a certificate that is not trusted', async () => {
       const before = issuer.requests
       await configure({ revocation_check_mode: 'SKIP' })
       expect(await send(listed)).equal('alice')
@@ -639,7 +639,7 @@ describe('mtls-auth', () => {
       expect([await send(listed), issuer.requests]).deep.equal([failed, before])
     })
 
-    it('believes no list that is forged, cut off or outdated', async () => {
+    it('trusts no CRL that is forged, truncated or expired', async () => {
       const list = issuing.list(root, [])
       const der = Buffer.from(list.toString().replaceAll(/-.*-/g, ''), 'base64')
       for (const [body, expected] of [
@@ -655,7 +655,7 @@ describe('mtls-auth', () => {
       expect(await send(listed)).equal(failed)
     })
 
-    it('believes the OCSP responses of the issuer and of its delegate, and no others @slow', async () => {
+    it('trusts the OCSP responses of the issuer and of its delegate, and no others @slow', async () => {
       const delegate = (by: Issued) =>
         issuing.issue('/CN=ocsp', { by, extensions: ['extendedKeyUsage=OCSPSigning'] })
       const good = [asked]
@@ -672,7 +672,7 @@ describe('mtls-auth', () => {
       }
     })
 
-    it('refuses a certificate that OCSP calls revoked, and reads the list if the responder is away', async () => {
+    it('rejects a certificate that OCSP reports as revoked, and reads the CRL if the responder is unreachable', async () => {
       await configure({ cert_cache_ttl: 0 })
       reply = (request) => issuing.respond(request, { by: root, revoked: [asked] })
       expect(await send(asked)).equal(failed)
@@ -699,7 +699,7 @@ describe('mappings of mtls-auth', () => {
     return { status: response.status, text: await response.text() }
   }
 
-  it('come from a file, exist once for a name and an authority, and go with their authority', async () => {
+  it('can come from a file, are unique per name and CA, and are deleted with their CA', async () => {
     const id = '322dce96-d434-4e0d-9038-311b3520f0a3'
     const mtls_auth_credentials = [{ subject_name: 'till' }, { subject_name: 'till', ca_certificate: id }]
     const text = JSON.stringify({

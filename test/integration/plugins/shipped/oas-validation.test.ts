@@ -145,7 +145,7 @@ describe('oas-validation', () => {
     const declare = (parameter: JsonObject, config?: JsonObject) =>
       use(documentOf({ '/': { get: { parameters: [{ in: 'query', name: 'a', ...parameter }] } } }), config)
 
-    it('accepts any reading that fits, without a top-level type (Kong/openapi2kong#22)', async () => {
+    it('accepts any interpretation that fits, without a top-level type (Kong/openapi2kong#22)', async () => {
       await declare({
         schema: { oneOf: [{ ...integer, minimum: 5 }, { type: 'boolean' }, { enum: ['007'] }] },
       })
@@ -155,14 +155,14 @@ describe('oas-validation', () => {
         expect(await send(`/?a=${value}`), value).match(/^400/)
     })
 
-    it('applies a schema that names no type', async () => {
+    it('applies a schema that specifies no type', async () => {
       await declare({ schema: { pattern: '^[a-z0-9]+$', minimum: 5 } })
       expect(await send('/?a=abc&a=5')).equal('valid')
       for (const query of ['a=ABC', 'a=4', 'a=abc&a=ABC'])
         expect(await send(`/?${query}`), query).match(/^400/)
     })
 
-    it('applies an item schema that names no type', async () => {
+    it('applies an item schema that specifies no type', async () => {
       await declare({ schema: { type: 'array', uniqueItems: true, items: { maxLength: 2, minimum: 5 } } })
       expect(await send('/?a=ab&a=55')).equal('valid')
       for (const query of ['a=555', 'a=5&a=4']) expect(await send(`/?${query}`), query).match(/^400/)
@@ -261,7 +261,7 @@ describe('oas-validation', () => {
         await fc.assert(property, { seed: 119, numRuns: 20 })
       })
 
-    it('rejects undeclared names on request, without repeating them', async () => {
+    it('rejects undeclared names if configured, without echoing them', async () => {
       const parameters = [
         { in: 'query', name: 'filter', style: 'deepObject', schema: { type: 'object' } },
         { in: 'query', name: 'page', schema: { type: 'object', properties: { size: integer } } },
@@ -297,7 +297,7 @@ describe('oas-validation', () => {
   describe('bodies', () => {
     beforeEach(() => use(payments))
 
-    it('forwards a valid body byte for byte, and names the rule that another one breaks', async () => {
+    it('forwards a valid body byte for byte, and reports the rule that an invalid body breaks', async () => {
       expect(await post(' {"amount" : 1.0,\r\n"\\u00e4":"ä", "id": 12345678901234567890}\n')).equal('valid')
       expect(await post(['{"amou', 'nt":1}'])).equal('valid')
       expect(await post('{"amount":1,"items":[1,"secret"]}')).equal('400 body /items/1 must be an integer')
@@ -309,7 +309,7 @@ describe('oas-validation', () => {
       expect([await post('1'), await post('2')]).deep.equal(['valid', '400 body must be the allowed value'])
     })
 
-    it('tells the rule only with verbose_response', async () => {
+    it('reports the violated rule only with verbose_response', async () => {
       const handleWith = async (config: JsonObject) => {
         await use(payments, { structured_errors: true, ...config })
         return JSON.parse((await plugin.send('/', jsonType, { method: 'POST', body: '{"amount":0}' })).body)
@@ -371,7 +371,7 @@ describe('oas-validation', () => {
       expect(await send('/', [], { body: [] })).equal('valid')
     })
 
-    it('checks +json, and JSON within a range', async () => {
+    it('checks +json, and JSON within a media type range', async () => {
       for (const range of ['application/merge-patch+json', 'application/*+json', 'application/*', '*/*']) {
         await use(documentOf({ '/': { post: { requestBody: bodyOf(payment, range) } } }))
         expect(await post('{}', ['Content-Type', 'application/merge-patch+json']), range).match(
@@ -413,7 +413,7 @@ describe('oas-validation', () => {
     const nested = (levels: number) => `{"amount":1,"a":${'['.repeat(levels - 1)}${']'.repeat(levels - 1)}}`
     const wide = (values: number) => `{"amount":1,"a":[${Array(values - 3).fill(0)}]}`
 
-    it('returns 413 beyond its limits, and names the setting', async () => {
+    it('returns 413 beyond its limits, and reports the setting', async () => {
       await use(payments, { verbose_response: false })
       expect([await post(nested(64)), await post(wide(200_000))]).deep.equal(['valid', 'valid'])
       expect(await post(nested(65))).equal('413 body must not be nested more than 64 levels deep')
@@ -436,13 +436,13 @@ describe('oas-validation', () => {
       )
     })
 
-    it('forwards everything if it only notifies', async () => {
+    it('forwards everything in notify-only mode', async () => {
       await use(payments, { notify_only_request_validation_failure: true })
       for (const body of ['{}', '{', nested(65)]) expect(await post(body)).equal('valid')
       expect(await send('/unknown')).equal('valid')
     })
 
-    it('forwards a body that is too large to buffer only if it only notifies @slow', async () => {
+    it('forwards a body that is too large to buffer only in notify-only mode @slow', async () => {
       const chunks = [`{"a":"${'x'.repeat(8 * 2 ** 20)}`, '"}']
       expect(await post(chunks)).match(/^413/)
       await use(payments, { notify_only_request_validation_failure: true })
@@ -450,7 +450,7 @@ describe('oas-validation', () => {
     })
   })
 
-  describe('beside other plugins', () => {
+  describe('combined with other plugins', () => {
     const besides = async (name: string, config: JsonObject, test: () => Promise<void>) => {
       const row = await plugin.setup.add(name, config)
       await test().finally(() => plugin.setup.remove('plugins', row))
@@ -548,7 +548,7 @@ describe('oas-validation', () => {
       ],
     }
     for (const [name, [document, cause]] of Object.entries(unusable))
-      it(`names the cause for ${name}`, async () => {
+      it(`reports the cause for ${name}`, async () => {
         expect(await refusalOf(document)).contain(cause)
       })
 
@@ -591,7 +591,7 @@ describe('oas-validation', () => {
       ).equal('valid')
     })
 
-    it('returns 503 for a stored document that it cannot run, unless it only notifies', async () => {
+    it('returns 503 for a stored document that it cannot run, except in notify-only mode', async () => {
       const complete = await route.complete('oas-validation', configOf(payments))
       for (const onlyNotifies of [false, true]) {
         const host = `stored-${onlyNotifies}`

@@ -1,4 +1,4 @@
-// oauth2 for routes: what differs from the one for APIs. Kong's recorded responses cover its texts.
+// oauth2 for routes: the differences from the plugin for APIs. Kong's recorded responses cover its messages.
 import { hash } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
@@ -113,7 +113,7 @@ describe('oauth2 for a route', () => {
     expect(status).equal(400)
   })
 
-  it('accepts a code with a challenge from its owner alone @slow', async () => {
+  it('accepts a code with a PKCE challenge only from the client that has its verifier @slow', async () => {
     expect(await exchange({ code: await newCode(challenge) })).equal('invalid_request')
     expect(await exchange({ code: await newCode(challenge), code_verifier: 'w'.repeat(43) })).equal(
       'invalid_grant',
@@ -124,7 +124,7 @@ describe('oauth2 for a route', () => {
     expect(await exchange({ code, code_verifier: verifier })).equal('invalid_grant')
   })
 
-  it('responds with invalid_grant to a used code or refresh token, and invalid_request to none @slow', async () => {
+  it('responds with invalid_grant to a used code or refresh token, and invalid_request to a missing one @slow', async () => {
     const code = await newCode()
     const [, { refresh_token }] = await token({ ...app, grant_type: 'authorization_code', code })
     expect([await exchange({ code }), await exchange({})]).deep.equal(['invalid_grant', 'invalid_request'])
@@ -165,7 +165,7 @@ describe('oauth2 for a route', () => {
     )
   })
 
-  it('demands a challenge of all clients with pkce strict, and of none with none', async () => {
+  it('requires a PKCE challenge from all clients with pkce=strict, and from no client with pkce=none', async () => {
     addClient({ client_id: 'phone', client_type: 'public', client_secret: null })
     const asked = { client_id: 'phone' }
     expect([await newCode(), await newCode(asked)].map((code) => code !== null)).deep.equal([true, false])
@@ -176,7 +176,7 @@ describe('oauth2 for a route', () => {
     expect(status).equal(200)
   })
 
-  it('knows a public client by a Basic header without a secret, but no confidential one @slow', async () => {
+  it('identifies a public client by a Basic header without a secret, but no confidential one @slow', async () => {
     addClient({ client_id: 'phone', client_type: 'public' })
     const outcome = async (pair: string, more: Parameters = {}) => {
       const code = await newCode({ client_id: 'phone', ...challenge })
@@ -191,19 +191,19 @@ describe('oauth2 for a route', () => {
     expect(await outcome('', { client_id: 'phone', client_secret: ' ' })).equal(200)
   })
 
-  it('takes a challenge in ordinary base64', async () => {
+  it('accepts a PKCE challenge in standard base64', async () => {
     const verifiers = Array.from({ length: 50 }, (_, i) => verifier + i)
     const code_verifier = verifiers.find((one) => /\+.*\//.test(hash('sha256', one, 'base64'))) as string
     const code = await newCode({ code_challenge: hash('sha256', code_verifier, 'base64') })
     expect(await exchange({ code, code_verifier })).equal(200)
   })
 
-  it('takes the method of a challenge in small letters', async () => {
+  it('accepts the PKCE challenge method in lower case', async () => {
     const code = await newCode({ ...challenge, code_challenge_method: 's256' })
     expect(await exchange({ code, code_verifier: verifier })).equal(200)
   })
 
-  it('says that a method lacks its challenge, if the client needs one', async () => {
+  it('reports a PKCE method without a challenge, if the client needs one', async () => {
     const asked = { ...provider, client_id: 'app', response_type: 'code', code_challenge_method: 'S256' }
     expect(await newCode(asked)).a('string')
     configure({ pkce: 'strict' })
@@ -230,7 +230,7 @@ describe('oauth2 for a route', () => {
       .and.not.include(pair)
   })
 
-  it('knows a public client by its parameter, beside other credentials in the configured header', async () => {
+  it('identifies a public client by its parameter, although the configured header has other credentials', async () => {
     configure({ auth_header_name: 'x-auth' })
     addClient({ client_id: 'phone', client_type: 'public' })
     const code = await newCode({ client_id: 'phone', ...challenge })
@@ -247,7 +247,7 @@ describe('oauth2 for a route', () => {
     expect(seen(response)).include({ 'x-consumer-username': 'bob', 'x-token': 'own' })
   })
 
-  it('lets a global token pass a bound plugin as anonymous, without its scope and user', async () => {
+  it('lets a global token pass a service-bound plugin as anonymous, without its scope and user', async () => {
     setup.addConsumer('anyone')
     configure({ global_credentials: true })
     const [, { access_token }] = await token({ ...byPassword, scope: 'mail' })
@@ -270,7 +270,7 @@ describe('oauth2 for a route', () => {
     expect(headers).include({ 'x-consumer-username': 'bob' }).and.not.have.property('x-token')
   })
 
-  it('gives a global token at a bound plugin the challenge of any invalid one', async () => {
+  it('gives a global token at a service-bound plugin the same challenge as any invalid token', async () => {
     configure({ global_credentials: true })
     const [, { access_token }] = await token(byPassword)
     configure({ global_credentials: false })
@@ -279,7 +279,7 @@ describe('oauth2 for a route', () => {
     expect(headers['www-authenticate']).include('"The access token is invalid or has expired"')
   })
 
-  it('renews a token that an administrator has stored with further blanks in its scope', async () => {
+  it('renews a token that an administrator has stored with extra spaces in its scope', async () => {
     const refresh_token = String((await token(byPassword))[1].refresh_token)
     await writer.update(tableOf(oauth2Tokens), { refresh_token }, { scope: 'mail  phone ' })
     expect(await exchange({ grant_type: 'refresh_token', refresh_token })).equal(200)
@@ -306,7 +306,7 @@ describe('oauth2 for a route', () => {
     expect(await statuses()).deep.equal([200, 200])
   })
 
-  describe('with a bound and a global plugin on each of two services', () => {
+  describe('with a service-bound and a global plugin on each of two services', () => {
     const hosts = ['a-bound', 'a-global', 'b-bound', 'b-global']
     const takersOfTokens = {
       'a-bound': ['a-bound', 'a-global'],
@@ -326,7 +326,7 @@ describe('oauth2 for a route', () => {
       }
     })
 
-    /** Returns the hosts that take a grant, by the host that has issued it. */
+    /** Returns the hosts that accept a grant, by the host that has issued it. */
     async function takers(isTaken: (issuer: string, receiver: string) => Promise<boolean>) {
       const found: Record<string, string[]> = {}
       for (const issuer of hosts) {
@@ -341,7 +341,7 @@ describe('oauth2 for a route', () => {
       const [, { redirect_uri }] = await post('/oauth2/authorize', asked, host)
       return new URL(String(redirect_uri)).searchParams.get('code') as string
     }
-    /** Also checks that a refusal does not use the grant up. */
+    /** Also checks that a rejection does not use the grant up. */
     async function isExchanged(grant: Parameters, issuer: string, receiver: string): Promise<boolean> {
       const [status, { error }] = await post('/oauth2/token', { ...app, ...grant }, receiver)
       if (status === 200) return true
@@ -350,7 +350,7 @@ describe('oauth2 for a route', () => {
       return false
     }
 
-    it('takes a bound access token at its service alone, and a global one at global plugins', async () => {
+    it('accepts a service-bound access token only at its service, and a global token at global plugins', async () => {
       const found = await takers(async (issuer, receiver) => {
         const { access_token } = await tokenOf(issuer)
         return (await use(access_token, receiver)).status !== 401
@@ -373,7 +373,7 @@ describe('oauth2 for a route', () => {
       expect(found).deep.equal(Object.fromEntries(hosts.map((host) => [host, [host]])))
     })
 
-    it('exchanges the code of an older node, which names no plugin, where its token is valid @slow', async () => {
+    it('exchanges the code of an older node, which records no plugin, where its token is valid @slow', async () => {
       const found = await takers(async (issuer, receiver) => {
         const code = await codeOf(issuer)
         await writer.update(tableOf(oauth2AuthorizationCodes), { code }, { plugin: null })
@@ -383,7 +383,7 @@ describe('oauth2 for a route', () => {
     })
   })
 
-  it('ends access tokens after token_expiration, and rows after refresh_token_ttl', async () => {
+  it('expires access tokens after token_expiration, and their rows after refresh_token_ttl', async () => {
     configure({ token_expiration: 10, refresh_token_ttl: 100 })
     const [, { access_token }] = await token(byPassword)
     expect((await use(access_token)).status).equal(200)
@@ -442,7 +442,7 @@ describe('oauth2 for a route', () => {
     expect((await use(third.access_token)).status).equal(200)
   })
 
-  it('counts the time anew for a reused refresh token, unless it has expired', async () => {
+  it('restarts the lifetime of a reused refresh token, unless it has expired', async () => {
     configure({ reuse_refresh_token: true })
     const refresh_token = String((await token(byPassword))[1].refresh_token)
     const renewal = { ...app, grant_type: 'refresh_token', refresh_token }
@@ -465,7 +465,7 @@ describe('oauth2 for a route', () => {
     expect(await exchange({ grant_type: 'refresh_token', refresh_token: String(refresh_token) })).equal(200)
   })
 
-  it('lets others pass as anonymous, and believes no client about scope and user', async () => {
+  it('admits unauthenticated callers as anonymous, and ignores their scope and user headers', async () => {
     setup.addConsumer('anyone')
     configure({ anonymous: 'anyone' })
     const forged = ['X-Authenticated-Scope', 'all', 'X-Authenticated-Userid', 'root']

@@ -113,7 +113,7 @@ describe('sign-in by OpenID Connect', () => {
       expect([(await callBack()).status, calls]).deep.equal([503, 1])
     })
 
-    it("answers one sign-in with 503 if the issuer's proxy sends an error page", async () => {
+    it("responds with 503 to one sign-in if the issuer's proxy sends an error page", async () => {
       await configure()
       issuer.answers.token = [403, 'blocked']
       expect([(await callBack()).status, rows().length]).deep.equal([503, 0])
@@ -133,7 +133,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(seen).not.any.keys('x-email', 'x_name', 'x-consumer-id')
     })
 
-    it('refuses tokens that are expired, unsigned, forged, of another issuer or of another kind', async () => {
+    it('rejects tokens that are expired, unsigned, forged, of another issuer or of another kind', async () => {
       await configure({ auth_methods: ['bearer'] })
       const claims = { iss: issuer.url, exp: 4_000_000_000 }
       const publicKey = String(issuer.keys[0]?.publicKey.export({ type: 'spki', format: 'pem' }))
@@ -158,7 +158,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusFor({ exp: 2001 })).equal(200)
     })
 
-    it('refuses ID tokens as bearer tokens, but not access tokens that repeat the nonce', async () => {
+    it('rejects ID tokens as bearer tokens, but not access tokens that repeat the nonce', async () => {
       await configure({ audience_required: ['gateway'] })
       const ofIdTokens: JsonObject[] = [{ nonce: 'n' }, { at_hash: 'h' }, { typ: 'ID' }, { token_use: 'id' }]
       for (const claims of ofIdTokens) expect(await statusFor(claims), JSON.stringify(claims)).equal(401)
@@ -168,7 +168,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(bearer('id'))).equal(401)
     })
 
-    it('refuses a known token once it has expired, after the leeway', async () => {
+    it('rejects a cached token once it has expired, after the leeway', async () => {
       await configure({ leeway: 5 })
       const token = bearer(issuer.sign({ exp: 1996 }))
       expect(await statusOf(token)).equal(200)
@@ -176,7 +176,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(token)).equal(401)
     })
 
-    it('takes a token from the query or a form, but not two different ones', async () => {
+    it('accepts a token from the query or a form, but not two different ones', async () => {
       await configure()
       const parameter = `access_token=${issuer.sign()}`
       expect(await statusOf([], `/?${parameter}`)).equal(200)
@@ -199,7 +199,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(plugin.upstream.seen.at(-1)?.body).equal(body.join(''))
     })
 
-    it('demands the required audience, scopes, roles and groups', async () => {
+    it('enforces the required audience, scopes, roles and groups', async () => {
       await configure({
         audience_required: ['api'],
         scopes_required: ['read write', 'admin'],
@@ -240,7 +240,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(seen).include({ 'x-consumer-username': 'guest' }).and.not.any.keys('x-id')
     })
 
-    it('takes a new key at once, and drops the tokens of a withdrawn one', async () => {
+    it('accepts a new signing key immediately, and rejects the tokens of a withdrawn key', async () => {
       await configure()
       const old = bearer(issuer.sign())
       expect(await statusOf(old)).equal(200)
@@ -262,7 +262,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(issuer.count('keys')).equal(1)
     }).timeout(120_000)
 
-    it('answers 503 until it has the keys, and keeps these while the issuer is away', async () => {
+    it('responds with 503 until it has the keys, and keeps these while the issuer is unreachable', async () => {
       await configure()
       issuer.isUnreachable = true
       expect([await statusFor({}), await statusFor({}), issuer.calls.length]).deep.equal([503, 503, 1])
@@ -276,7 +276,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusFor({ sub: 'bob' })).equal(200)
     })
 
-    it('trusts an issuer of another name only if the configuration says so', async () => {
+    it('trusts an issuer with a different name only if the configuration allows it', async () => {
       await configure({ issuer: `${issuer.url}/inner` })
       expect(await statusFor({})).equal(503)
       await configure({ issuer: `${issuer.url}/inner`, issuers_allowed: [issuer.url] })
@@ -301,7 +301,7 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
-    it('introspects an opaque token once within cache_ttl, and refuses refresh tokens', async () => {
+    it('introspects an opaque token once within cache_ttl, and rejects refresh tokens', async () => {
       await configure({ cache_ttl: 60 })
       const active = { active: true, sub: 'ann' }
       issuer.opaque = {
@@ -318,7 +318,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(bearer('good'))).equal(401)
     })
 
-    it('counts cache_ttl from the question to the issuer, however late the answer is', async () => {
+    it('counts cache_ttl from the request to the issuer, however late the response is', async () => {
       await configure({ cache_ttl: 60 })
       issuer.opaque = { good: { active: true, sub: 'ann', token_type: 'Bearer' } }
       issuer.intercept = ({ url }) => {
@@ -349,7 +349,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(atob(String(issuer.authorization).slice(6))).equal('12-ab.apps:G-a_b~+%3A%2B%2A%C3%A9')
     })
 
-    it('tells pages from scripts behind a service worker, and over plain HTTP', async () => {
+    it('distinguishes page navigations from script requests behind a service worker, and over plain HTTP', async () => {
       await configure()
       const cases: [string[], number][] = [
         [['Sec-Fetch-Dest', 'empty', 'Sec-Fetch-Mode', 'navigate'], 302],
@@ -370,7 +370,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf([], issuer.approve(locationOf(await plugin.send(stale))))).equal(401)
     })
 
-    it('takes a link with a state and a code for a page, and gives up on a browser without cookies', async () => {
+    it('treats a link with state and code parameters as a normal page, and stops redirecting a browser without cookies', async () => {
       const link = '/search?state=CA&code=94105'
       for (const redirect_uri of ['http://test/callback', null]) {
         await configure({ redirect_uri })
@@ -380,7 +380,7 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
-    it('gives up on a browser without cookies behind a proxy that changes the path of the callback', async () => {
+    it('stops redirecting a browser without cookies behind a proxy that changes the path of the callback', async () => {
       await configure({ redirect_uri: 'http://test/outer/callback' })
       const follow = (response: RawResponse) =>
         plugin.send(issuer.approve(locationOf(response)).replace('/outer', ''))
@@ -398,7 +398,7 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
-    it('signs in once more for a route that asks for more, even if another route takes the callback @slow', async () => {
+    it('signs in once more for a route that requests more scopes, even if another route receives the callback @slow', async () => {
       const wishes: JsonObject[] = [
         { scopes: ['admin'] },
         { audience: ['api'] },
@@ -425,7 +425,7 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
-    describe('with routes that ask for different scopes', () => {
+    describe('with routes that request different scopes', () => {
       const open = (scope: string) =>
         configure({ scopes: [scope], logout_uri_suffix: '/logout', session_idling_timeout: 100 })
       const tokenAt = async (scope: string, cookie: string[]) => {
@@ -440,7 +440,7 @@ describe('sign-in by OpenID Connect', () => {
         return cookieOf(await plugin.send(callback, [...cookie, ...cookieOf(begun)]))
       }
 
-      it('keeps a session for each, while the user stays on one of them @slow', async () => {
+      it('keeps a session for each route, while the user stays on one of them @slow', async () => {
         const cookie = await signInAt('c', await signInAt('b', await signInAt('a')))
         expect([await tokenAt('c', cookie), await tokenAt('b', cookie)]).deep.equal([
           'Bearer access-6',
@@ -465,7 +465,7 @@ describe('sign-in by OpenID Connect', () => {
         await until(() => rows().length === 1)
       })
 
-      it('tells users apart by the name of their issuer, too', async () => {
+      it("distinguishes users by their issuer's name, too", async () => {
         const issuers_allowed = [issuer.url, 'https://second.test']
         await configure({ issuers_allowed, scopes: ['a'] })
         const first = await signIn()
@@ -483,7 +483,7 @@ describe('sign-in by OpenID Connect', () => {
         expect(await tokenAt('b', [...older, ...(await signInAt('b', older))])).equal('Bearer access-4')
       })
 
-      it("takes only the newer of two users' cookies, and ends both sessions at a logout @slow", async () => {
+      it("accepts only the newer of two users' cookies, and ends both sessions at a logout @slow", async () => {
         const cookies = [...(await signInAt('a')), ...(await signInAt('b', [], { sub: 'bob' }))]
         expect([await tokenAt('a', cookies), await tokenAt('b', cookies)]).deep.equal([
           302,
@@ -513,7 +513,7 @@ describe('sign-in by OpenID Connect', () => {
       ])
     })
 
-    it('takes each name of issuers_allowed in a callback, and in the ID tokens of a sign-in and a refresh @slow', async () => {
+    it('accepts each name in issuers_allowed in a callback, and in the ID tokens of a sign-in and a refresh @slow', async () => {
       const iss = 'https://second.test'
       await configure({ issuers_allowed: [issuer.url, iss] })
       const wrong: JsonObject[] = [
@@ -590,7 +590,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(await signIn())).equal(200)
     })
 
-    it('warns at a write if the normal form of redirect_uri is another text', () => {
+    it('warns at a write if the normal form of redirect_uri differs from the given value', () => {
       const warningsOf = (uri: string) =>
         pluginWarnings(openidConnect, { auth_methods: ['session'], redirect_uri: [uri] }).join()
       expect(warningsOf('https://test:443')).include('the issuer receives https://test/,')
@@ -610,7 +610,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(['Cookie', withoutWishes], issuer.approve(locationOf(begun)))).equal(302)
     })
 
-    it('lets no session past a deny list that lacks the user info with its groups', async () => {
+    it('rejects a session at a deny list if the user info with its groups is missing', async () => {
       issuer.answers.userinfo = [200, { sub: 'ann', groups: ['banned'] }]
       await configure()
       const script = [...(await signIn()), 'Sec-Fetch-Dest', 'empty']
@@ -621,7 +621,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(await signIn())).equal(200)
     })
 
-    it('takes the life of a session from its tokens if expires_in is 0', async () => {
+    it('takes the lifetime of a session from its tokens if expires_in is 0', async () => {
       await configure()
       issuer.granted = { expires_in: 0, access_token: issuer.sign({ exp: 1100 }) }
       const cookie = await signIn()
@@ -648,7 +648,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusFor({ scope: 'openid read' })).equal(200)
     })
 
-    it('lets no caller past a deny list whose groups the issuer has left out', async () => {
+    it("rejects a caller at a deny list if the issuer has omitted the caller's groups", async () => {
       await configure({ authenticated_groups_claim: ['groups'] })
       await plugin.setup.add('acl', { deny: ['banned'] })
       const leftOut = { _claim_names: { groups: 'src1' } }
@@ -656,7 +656,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await Promise.all(claims.map(statusFor))).deep.equal([200, 200, 403, 403])
     })
 
-    it('logs no missing groups in a forecast', async () => {
+    it('logs no missing groups in a dry run', async () => {
       await configure({ authenticated_groups_claim: ['groups'] })
       const [, cookie] = await signIn({ hasgroups: true })
       const { gateway, port, lines } = plugin.gateway
@@ -699,7 +699,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(seenBy(await plugin.send('/', [...bearer(issuer.sign()), 'X-Info', 'x']))).not.any.keys('x-info')
     })
 
-    it('calls the endpoints and trusts the keys that the configuration names', async () => {
+    it('calls the endpoints and trusts the keys that the configuration specifies', async () => {
       const other = await new ScriptedIssuer().start()
       try {
         const tokens = [issuer.sign(), other.sign({ iss: issuer.url })]
@@ -757,7 +757,7 @@ describe('sign-in by OpenID Connect', () => {
       })
     })
 
-    it('tells a field of Kong that it lacks from a typing error', async () => {
+    it('distinguishes an unsupported Kong field from a typo', async () => {
       const lacked: JsonObject[] = [
         { session_bind: ['ip'] },
         { principals: { enabled: true } },
@@ -779,7 +779,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(await signIn())).equal(200)
     })
 
-    it('gives a session only the scopes that the issuer names, since a browser can ask for fewer', async () => {
+    it('gives a session only the scopes that the issuer reports, since a browser can request fewer', async () => {
       await configure({ scopes: ['admin'], scopes_required: ['admin'] })
       expect(await statusOf(await signIn())).equal(403)
       issuer.granted = { scope: 'openid admin' }
@@ -814,7 +814,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(cookies, issuer.approve(locationOf(begun)))).equal(302)
     })
 
-    it('refuses callbacks with a wrong state, nonce, audience or signature, and a used code', async () => {
+    it('rejects callbacks with a wrong state, nonce, audience or signature, and a used code', async () => {
       await configure()
       const [begun, other] = [await plugin.send('/'), await plugin.send('/')]
       const callback = issuer.approve(locationOf(begun))
@@ -847,7 +847,7 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
-    it('refuses scripts in place of redirecting them, and bounds the cookies of attempts', async () => {
+    it('rejects script requests instead of redirecting them, and limits the cookies of sign-in attempts', async () => {
       await configure()
       expect(await statusOf(['Sec-Fetch-Dest', 'empty'])).equal(401)
       const five = [1, 2, 3, 4, 5].map((i) => `session_signin_0000000${i}=x`).join('; ')
@@ -871,7 +871,7 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
-    it('refreshes once for parallel requests, and ends the session when the issuer refuses @slow', async () => {
+    it('refreshes once for parallel requests, and ends the session when the issuer rejects @slow', async () => {
       await configure()
       const cookie = await signIn()
       clock.advance(300_000)
@@ -882,7 +882,7 @@ describe('sign-in by OpenID Connect', () => {
       expect([await statusOf(cookie), rows().length]).deep.equal([302, 0])
     })
 
-    it('keeps a session while the issuer is away, and refreshes it afterwards', async () => {
+    it('keeps a session while the issuer is unreachable, and refreshes it afterwards', async () => {
       await configure()
       const cookie = await signIn()
       issuer.isUnreachable = true
@@ -942,7 +942,7 @@ describe('sign-in by OpenID Connect', () => {
         }
       })
 
-      /** Lets time pass while the request waits for another one's refresh. */
+      /** Lets time pass while the request waits for another request's refresh. */
       async function send() {
         const startedAt = clock.now()
         let isDone = false
@@ -975,7 +975,7 @@ describe('sign-in by OpenID Connect', () => {
         expect((await send()).result).equal(302)
       })
 
-      it('ends the session later if the issuer has refused', async () => {
+      it('ends the session later if the issuer has rejected', async () => {
         issuer.refreshTokens.clear()
         expect(await statusOf(cookie)).equal(503)
         writer.onWrite = () => {}
@@ -992,7 +992,7 @@ describe('sign-in by OpenID Connect', () => {
       })
 
       it('admits no expired token while the holder of the lease is silent', async () => {
-        // The lease is stored, but its holder never learns that.
+        // The lease is stored, but its holder never gets the confirmation.
         writer.onWrite = () => {}
         const update = writer.update.bind(writer)
         writer.update = async (...values) => {
@@ -1010,7 +1010,7 @@ describe('sign-in by OpenID Connect', () => {
       })
     })
 
-    it('keeps its sessions beside those of the session plugin', async () => {
+    it('keeps its sessions alongside those of the session plugin', async () => {
       await configure({ consumer_claim: ['sub'], session_cookie_name: 'sso', logout_uri_suffix: '/logout' })
       await plugin.setup.add('session', { secret: 's'.repeat(32), storage: 'kong' })
       plugin.setup.addConsumer('ann')
@@ -1054,7 +1054,7 @@ describe('sign-in by OpenID Connect', () => {
       ])
     })
 
-    it('ends the sessions that a logout token names, and no later ones', async () => {
+    it('ends the sessions that a logout token specifies, and no later ones', async () => {
       await configure({ backchannel_logout_uri_suffix: '/back' })
       const events = { 'http://schemas.openid.net/event/backchannel-logout': {} }
       const post = async (token: string) =>
@@ -1096,7 +1096,7 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
-    it("accepts Kong's other fields at their defaults, and refuses other values and contradictions", async () => {
+    it("accepts Kong's other fields at their defaults, and rejects other values and contradictions", async () => {
       const refusal = (config: JsonObject) => plugin.refusalOf(configOf(config))
       expect(
         await refusal({
@@ -1111,7 +1111,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await refusal({ auth_methods: ['password'] })).include('no caller would be able to authenticate')
     })
 
-    it('closes the route while the secret is missing from its vault', async () => {
+    it('rejects all requests to the route while the secret is missing from its vault', async () => {
       await configure({ client_secret: '{vault://env/absent-oidc-secret}' })
       expect(await statusFor({})).equal(503)
     })
@@ -1162,7 +1162,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(seen).include({ 'x-name': 'Ann', 'x-lua': 'ann-a' })
     })
 
-    it('refuses a caller whose groups the issuer has left out only behind acl', async () => {
+    it('rejects a caller whose groups the issuer has left out only behind acl', async () => {
       await configure()
       const cookie = await signIn({ _claim_names: { groups: 'src1' } })
       expect(await statusOf(cookie)).equal(200)
@@ -1170,7 +1170,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(cookie)).equal(403)
     })
 
-    it('signs in without user info if the token is not for that endpoint, but passes no deny list', async () => {
+    it('signs in without user info if the token is not for that endpoint, but is then rejected by any deny list', async () => {
       await configure()
       issuer.answers.userinfo = [401, { error: 'invalid_token' }]
       const cookie = await signIn({ name: 'Ann' })
@@ -1179,14 +1179,14 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(cookie)).equal(403)
     })
 
-    it('takes tokens by use_jwks only where it would introspect', async () => {
+    it('verifies tokens with use_jwks only where it would introspect', async () => {
       await configure({ use_jwks: 'yes' })
       expect(await statusFor({})).equal(302)
       await configure({ use_jwks: 'yes', introspection_endpoint: `${issuer.url}/introspection` })
       expect(await statusFor({})).equal(200)
     })
 
-    it('introspects with bearer_only, and names its realm', async () => {
+    it('introspects with bearer_only, and sends its realm', async () => {
       await configure({ bearer_only: 'yes', introspection_endpoint: `${issuer.url}/introspection` })
       issuer.opaque = { good: { active: true, token_type: 'Bearer', sub: 'ann' } }
       expect(decoded(seenBy(await plugin.send('/', bearer('good')))['x-userinfo']).sub).equal('ann')
@@ -1198,7 +1198,7 @@ describe('sign-in by OpenID Connect', () => {
       expect([await statusFor({ nonce: 'n' }), await statusFor({ aud: 'other' })]).deep.equal([200, 401])
     })
 
-    it("lets the paths of filters pass, without the client's own identity", async () => {
+    it("lets the paths of filters pass, without the client's own identity headers", async () => {
       await configure({ filters: '^/health$,^/open/' })
       const own = ['x-userinfo', 'x-credential-identifier', 'x-consumer-id']
       const headers = own.flatMap((name) => [name, 'x'])

@@ -1,4 +1,5 @@
-// Which kinds of JWT pass openid-connect and oidc as bearer tokens, and how a user learns of the others.
+// Tests which kinds of JWT openid-connect and oidc accept as bearer tokens, and how the rejection of other
+// kinds is reported.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { oidc } from '../../../../src/plugins/shipped/openid-connect/oidc.ts'
@@ -8,7 +9,7 @@ import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
 
 /**
- * The claims beside `iss`, `sub`, `aud: gateway`, `iat` and `exp`, and the type in the header if that is not
+ * The claims besides `iss`, `sub`, `aud: gateway`, `iat` and `exp`, and the type in the header if that is not
  * `JWT`.
  */
 type Shape = readonly [claims: JsonObject, typ?: string]
@@ -102,21 +103,21 @@ describe('bearer tokens of an OpenID issuer', () => {
     ['oidc', { bearer_jwt_auth_enable: 'yes', bearer_jwt_auth_signing_algs: ['ES256'] }, true],
   ]
   for (const [name, config, takesIdTokens] of configurations)
-    it(`pass ${name} with ${JSON.stringify(config)} only if they are of its kinds`, async () => {
+    it(`pass ${name} with ${JSON.stringify(config)} only if they are of a kind that it accepts`, async () => {
       await start(name, config)
       expect(await passing(otherTokens)).deep.equal([])
       expect(await passing(accessTokens)).deep.equal(Object.keys(accessTokens))
       expect(await passing(idTokens)).deep.equal(takesIdTokens ? Object.keys(idTokens) : [])
     })
 
-  it('need the type at+jwt with require_at_jwt, even if the issuer calls them active', async () => {
+  it('need the type at+jwt with require_at_jwt, even if the issuer reports them as active', async () => {
     await start('openid-connect', { require_at_jwt: true })
     expect(await passing(accessTokens)).deep.equal(['Keycloak, by RFC 9068', 'at+jwt with a nonce'])
     issuer.opaque = { good: { active: true, token_type: 'Bearer', sub: 'ann' } }
     expect((await send('good')).status).equal(401)
   })
 
-  it('need a subject or a client in the result of introspection, which then names the caller', async () => {
+  it('need a subject or a client in the result of introspection, which then identifies the caller', async () => {
     await start('openid-connect', {})
     const active = { active: true, token_type: 'Bearer' }
     issuer.opaque = { nameless: active, named: { ...active, azp: 'app' } }
@@ -124,7 +125,7 @@ describe('bearer tokens of an OpenID issuer', () => {
     expect(JSON.parse((await send('named')).body).headers['x-credential-identifier']).equal('app')
   })
 
-  it('free their caller from the plugins of anonymous, to which key-auth has fallen back', async () => {
+  it('exempt their caller from the plugins of the anonymous consumer, to which key-auth has fallen back', async () => {
     await start('openid-connect', { anonymous: 'guest' })
     const { setup } = plugin
     const guest = setup.addConsumer('guest')
@@ -139,7 +140,7 @@ describe('bearer tokens of an OpenID issuer', () => {
     ])
   })
 
-  it('do not free their caller from the plugins of a consumer whose key is demanded too', async () => {
+  it('do not exempt their caller from the plugins of a consumer whose key is also required', async () => {
     await start('openid-connect', {})
     const { setup } = plugin
     const banned = setup.addConsumer('banned')
@@ -150,7 +151,7 @@ describe('bearer tokens of an OpenID issuer', () => {
     expect(status).equal(403)
   })
 
-  it('leave the reason for their refusal in the log, with one line for many', async () => {
+  it('leave the reason for their rejection in the log, with one line for many', async () => {
     await start('openid-connect', {})
     for (const token of ['unknown', sign([nobody]), sign([nobody]), sign([{ nbf: 3e9 }])]) await send(token)
     clock.advance(10_000)

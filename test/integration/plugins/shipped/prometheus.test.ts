@@ -44,7 +44,7 @@ describe('prometheus', () => {
     expect(series()).deep.equal({})
   })
 
-  it('counts statuses by who gave them, and by consumer if that is configured', async () => {
+  it('counts statuses by their source, and by consumer if that is configured', async () => {
     setup.addKey(setup.addConsumer('bob'), 'secret')
     await setup.add('key-auth')
     await add({ status_code_metrics: true, per_consumer: true })
@@ -58,7 +58,7 @@ describe('prometheus', () => {
     })
   })
 
-  it('counts bytes and latencies; those of a service only if it was asked', async () => {
+  it('counts bytes and latencies, and upstream latency only if the service was called', async () => {
     await add({ bandwidth_metrics: true, latency_metrics: true })
     await call()
     await setup.add('key-auth')

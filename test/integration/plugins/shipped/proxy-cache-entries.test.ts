@@ -37,7 +37,7 @@ describe('a stored response of proxy-cache', () => {
       expect(await show(key)).include({ status: 404 })
     })
 
-  it('leaves the Admin API after a write to its path', async () => {
+  it('disappears from the Admin API after a write to its path', async () => {
     const key = await store()
     await plugin.send('/', [], { method: 'DELETE' })
     expect(await show(key)).include({ status: 404 })

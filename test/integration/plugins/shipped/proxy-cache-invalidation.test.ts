@@ -16,7 +16,7 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
   let gateway: TestGateway
   let upstream: Upstream
   let cache: SharedCache
-  /** Each function lets one response go. */
+  /** Each function releases one response. */
   let acknowledgements: (() => void)[]
 
   beforeEach(async () => {
@@ -44,7 +44,7 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
   const openRequests = () => new ProxyCounters(gateway.counters).get('open')
 
   for (const bytes of [0, 10, 3_000_000])
-    it(`holds a response of ${bytes} bytes back until they have, and then sends all of it`, async () => {
+    it(`delays a response of ${bytes} bytes until the other nodes have invalidated its URL, and then sends all of it`, async () => {
       const body = 'x'.repeat(bytes)
       handleWith((response) => response.writeHead(bytes ? 200 : 204).end(body))
       let hasAnswer = false
@@ -63,7 +63,7 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
     expect([(await put('/cluster')).status, acknowledgements]).to.deep.equal([409, []])
   })
 
-  it('sends the status of a response that breaks off meanwhile, and then breaks off too', async () => {
+  it('sends the status of a response that is aborted during the wait, and then aborts too', async () => {
     const begun = Promise.withResolvers<ServerResponse>()
     handleWith((response) => {
       response.writeHead(200).flushHeaders()
@@ -79,7 +79,7 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
     await until(() => openRequests() === 0)
   })
 
-  it('ends the exchange of a client that leaves meanwhile', async () => {
+  it('ends the exchange of a client that disconnects meanwhile', async () => {
     const begun = Promise.withResolvers<ServerResponse>()
     handleWith((response) => response.writeHead(200).write('begun', () => begun.resolve(response)))
     const { answer, abandon } = way.begin(gateway, '/cluster', { method: 'DELETE' })
@@ -92,7 +92,7 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
     await until(() => openRequests() === 0)
   })
 
-  it('invalidates for a write whose client leaves before the service responds', async () => {
+  it('invalidates for a write whose client disconnects before the service responds', async () => {
     await cacheStatusOf('/cluster')
     handleWith(() => {})
     const { answer, abandon } = way.begin(gateway, '/cluster', { method: 'DELETE' })
@@ -112,7 +112,7 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
     }
   })
 
-  it('drops only the responses of such plugins after a gap', async () => {
+  it('drops only the responses of plugins with cluster invalidation after missed invalidations', async () => {
     const statuses = async () => [await cacheStatusOf('/cluster'), await cacheStatusOf('/node')]
     await statuses()
     expect(await statuses()).to.deep.equal(['Hit', 'Hit'])

@@ -79,7 +79,7 @@ describe('proxy-cache', () => {
     expect([hit.headers['x-cache-status'], hit.body]).deep.equal(['Hit', body])
   })
 
-  it('repeats a public response, without the cookie of the first client', async () => {
+  it('serves a public response from the cache, without the cookie of the first client', async () => {
     await configure()
     answer({ 'X-A': ['1', '2'], 'Set-Cookie': 'session=1', 'Cache-Control': 'public' })
     const first = await plugin.send('/')
@@ -115,7 +115,7 @@ describe('proxy-cache', () => {
     }
   })
 
-  it('repeats the length that HEAD got', async () => {
+  it('serves the cached length for a HEAD request', async () => {
     await configure()
     answer({ 'Content-Length': '7' })
     for (const status of ['Miss', 'Hit']) {
@@ -124,7 +124,7 @@ describe('proxy-cache', () => {
     }
   })
 
-  it('takes any name of a dictionary', async () => {
+  it('accepts any dictionary name', async () => {
     await configure({ memory: { dictionary_name: 'my_cache' } })
     expect([await statusOf(), await statusOf()]).deep.equal(['Miss', 'Hit'])
   })
@@ -139,7 +139,7 @@ describe('proxy-cache', () => {
     ['*/json', 'application/xml', 'Bypass'],
     ['a/b; x=1; y=2', 'a/b;y="2";x=1', 'Miss'],
   ] as const)
-    it(`says ${status} to ${type} if content_type has ${rule}`, async () => {
+    it(`reports ${status} for ${type} if content_type has ${rule}`, async () => {
       await configure({ content_type: [rule] })
       answer({ 'Content-Type': type })
       expect(await statusOf()).equal(status)
@@ -149,7 +149,7 @@ describe('proxy-cache', () => {
     [null, 'Miss'],
     [60, 'Refresh'],
   ] as const)
-    it(`says ${status} after cache_ttl if storage_ttl is ${storage_ttl}`, async () => {
+    it(`reports ${status} after cache_ttl if storage_ttl is ${storage_ttl}`, async () => {
       await configure({ cache_ttl: 10, storage_ttl })
       const statuses = []
       for (const seconds of [0, 9, 1, 9]) {
@@ -291,7 +291,7 @@ describe('proxy-cache', () => {
       expect([await statusOf(), await statusOf()]).deep.equal(['Bypass', 'Bypass'])
     })
 
-  it('answers 304 if the client has the stored response', async () => {
+  it('responds with 304 if the client has the stored response', async () => {
     await configure()
     answer({ ETag: 'W/"a,b"', 'Last-Modified': dateIn(-60), 'Cache-Control': 'max-age=5', Vary: 'Origin' })
     await plugin.send('/')
@@ -328,7 +328,7 @@ describe('proxy-cache', () => {
     }
   })
 
-  it('answers no 304 for a stored error, or to a POST @slow', async () => {
+  it('responds with no 304 for a stored error, or to a POST @slow', async () => {
     await configure({ request_method: ['GET', 'POST'] })
     for (const [status, request] of [[404, {}] as const, [200, post('a')] as const]) {
       answer({ ETag: '"a"' }, status)
@@ -338,7 +338,7 @@ describe('proxy-cache', () => {
     }
   })
 
-  it('does not repeat a 304 to a request without a condition', async () => {
+  it('does not serve a cached 304 to an unconditional request', async () => {
     await configure({ response_code: [200, 304] })
     answer({}, 304)
     await plugin.send('/', ['If-None-Match', '"1"'])
@@ -366,7 +366,7 @@ describe('proxy-cache', () => {
     expect(await getAll()).deep.equal(['Hit', 'Hit', 'Hit'])
   })
 
-  it('does not repeat a response that a write has overtaken', async () => {
+  it('does not cache a response whose path was written to while it was in flight', async () => {
     await configure()
     const held = Promise.withResolvers<ServerResponse>()
     plugin.upstream.answer = (_, response) => held.resolve(response)
@@ -379,7 +379,7 @@ describe('proxy-cache', () => {
     expect(await statusOf()).equal('Miss')
   })
 
-  it('stores a type that is configured with the charset that clients see', async () => {
+  it('stores a content type that is configured with the charset that clients see', async () => {
     await configure({ content_type: ['text/html; charset=UTF-8'] })
     answer({ 'Content-Type': 'text/html' })
     expect([await statusOf(), await statusOf()]).deep.equal(['Miss', 'Hit'])
@@ -450,7 +450,7 @@ describe('proxy-cache', () => {
     expect([await statusOf('/b'), await statusOf('/b')]).deep.equal(['Bypass', 'Bypass'])
   })
 
-  it('stores no other methods, statuses and types, and no response that breaks off', async () => {
+  it('stores no other methods, statuses and types, and no response that is aborted', async () => {
     await configure()
     expect(await statusOf('/', [], post('x'))).equal('Bypass')
     answer({}, 500)
@@ -466,7 +466,7 @@ describe('proxy-cache', () => {
     expect(await statusOf()).equal('Miss')
   })
 
-  it('records four of the longest responses at once, and others once those have ended or broken off @slow', async () => {
+  it('buffers four maximum-size responses at once, and others once those have finished or been aborted @slow', async () => {
     await configure()
     const part = Buffer.alloc(900_000)
     const open: ServerResponse[] = []
@@ -540,7 +540,7 @@ describe('proxy-cache', () => {
     expect(await statusOf()).equal('Miss')
   })
 
-  it('stores a response until the date in Expires, and none with a number there', async () => {
+  it('stores a response until the date in Expires, and none with a number in Expires', async () => {
     await configure({ cache_control: true })
     answer({ Expires: '3600' })
     expect(await statusOf()).equal('Bypass')

@@ -53,7 +53,7 @@ describe('rate-limiting-advanced', () => {
     return passed
   }
 
-  it('gives a burst across the edge no second allowance, and forgets the previous window gradually', async () => {
+  it('gives a burst across a window boundary no second allowance, and discounts the previous window gradually', async () => {
     await limit({ disable_penalty: true })
     for (const [stepMs, passed] of [
       [0, 4],
@@ -66,7 +66,7 @@ describe('rate-limiting-advanced', () => {
     }
   })
 
-  it('passes a client that sends evenly at its limit', async () => {
+  it('admits a client that sends evenly at its limit', async () => {
     await limit({ limit: [2], window_size: [1] })
     for (let i = 0; i < 8; i++) {
       expect((await get()).status).equal(200)
@@ -75,7 +75,7 @@ describe('rate-limiting-advanced', () => {
   })
 
   for (const seconds of [60, 61])
-    it(`passes a client that sends its limit for a minute at once, every ${seconds} s @slow`, async () => {
+    it(`admits a client that sends its limit for a minute at once, every ${seconds} s @slow`, async () => {
       await limit({ limit: [10], window_size: [60] })
       for (let i = 0; i < 3; i++) {
         expect(await passedOf(10)).equal(10)
@@ -83,7 +83,7 @@ describe('rate-limiting-advanced', () => {
       }
     })
 
-  it('counts a refused request only in the sliding windows that have refused it', async () => {
+  it('counts a rejected request only in the sliding windows that have rejected it', async () => {
     await limit({ limit: [2, 5], window_size: [1, 86_400] })
     clock.advance(900)
     expect(await passedOf(8)).equal(2)
@@ -95,7 +95,7 @@ describe('rate-limiting-advanced', () => {
       .not.have.property('retry-after')
   })
 
-  it('tells all windows, and counts a refused request in none of the fixed ones', async () => {
+  it('reports all windows, and counts a rejected request in none of the fixed ones', async () => {
     await limit({ limit: [9, 2, 3], window_size: [60, 30, 30], window_type: 'fixed' })
     expect(await passedOf(3)).equal(2)
     expect((await get()).headers).include({
@@ -120,7 +120,7 @@ describe('rate-limiting-advanced', () => {
       }
     })
 
-  it('adds jitter to Retry-After, and changes the refusal as configured', async () => {
+  it('adds jitter to Retry-After, and changes the rejection as configured', async () => {
     const row = await limit({ retry_after_jitter_max: 1, window_type: 'fixed' })
     await passedOf(4)
     const waits = new Set()
@@ -132,7 +132,7 @@ describe('rate-limiting-advanced', () => {
     expect(rawHeaders.join()).not.match(/ratelimit/i)
   })
 
-  it('counts each combination of a compound identifier apart', async () => {
+  it('counts each combination of a compound identifier separately', async () => {
     await limit({
       limit: [1],
       compound_identifier: ['route', 'header', 'path'],

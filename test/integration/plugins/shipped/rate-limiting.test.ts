@@ -29,7 +29,7 @@ describe('rate-limiting', () => {
   let gateway: TestGateway
   let model: Model
   let setup: ModelSetup
-  /** Of the counters of this node. */
+  /** The name of this node's counters. */
   let clock: ManualClock
   let away: boolean
   let cluster: ClusterCounters
@@ -66,13 +66,13 @@ describe('rate-limiting', () => {
 
   async function stop(): Promise<void> {
     await gateway.stop()
-    // Counts that are still owed would otherwise reach the table during a later test.
+    // Pending counts would otherwise reach the table during a later test.
     await cluster.stop()
   }
 
   afterEach(stop)
 
-  /** Counts for all nodes, and refuses requests that cannot be counted, unless `config` says otherwise. */
+  /** Counts for all nodes, and rejects requests that cannot be counted, unless `config` overrides that. */
   const limit = ({ continue_on_error = false, ...config }: JsonObject, consumer?: Row) => {
     const others = model.isApi ? { continue_on_error } : { fault_tolerant: continue_on_error }
     return setup.add('rate-limiting', { policy: 'cluster', ...others, ...config }, consumer)
@@ -82,7 +82,7 @@ describe('rate-limiting', () => {
   const change = (row: Row, config: JsonObject) =>
     setup.put('plugins', { ...row, config: { ...(row.config as JsonObject), ...config } })
 
-  /** Status, then limit and remainder of each period. */
+  /** Returns the status, then the limit and remaining count of each period. */
   const told = ({ status, headers }: RawResponse, ...shown: Period[]) => [
     status,
     ...shown.map((period) => [
@@ -112,7 +112,7 @@ describe('rate-limiting', () => {
 
     for (const policy of ['local', 'cluster'] as const) {
       describe(`rate-limiting with policy ${policy}`, () => {
-        it('shows an address the remaining requests, and refuses those beyond the limit [contract 358]', async () => {
+        it('shows an address the remaining requests, and rejects those beyond the limit [contract 358]', async () => {
           await limit({ day: 6, policy })
           for (let left = 5; left >= 0; left--) expect(told(await get(), 'day')).deep.equal([200, [6, left]])
           const asked = upstream.requests
@@ -123,7 +123,7 @@ describe('rate-limiting', () => {
           expect(upstream.requests).equal(asked)
         })
 
-        it('shows 0 for the limit that is used up, and the rest of the other one [contract 359]', async () => {
+        it('shows 0 for the limit that is used up, and the remaining count of the other limit [contract 359]', async () => {
           await limit({ day: 3, month: 5, policy })
           const answers = []
           for (let i = 0; i < 5; i++) answers.push(told(await get(), 'day', 'month'))
@@ -146,7 +146,7 @@ describe('rate-limiting', () => {
           expect(told(await getAs('eve'), 'day')).deep.equal([200, [2, 1]])
         })
 
-        it('prefers a consumer’s own limit to the API’s, and needs none of the API [contract 361]', async () => {
+        it('prefers a consumer’s own limit to the API’s, and works without an API limit [contract 361]', async () => {
           const [bob] = await withKeys('bob', 'eve')
           const whole = await limit({ day: 2, policy })
           await limit({ month: 4, policy }, bob)
@@ -161,7 +161,7 @@ describe('rate-limiting', () => {
         })
 
         if (isApi)
-          it('counts the same with async, if requests have some distance [contract 362]', async () => {
+          it('counts the same with async, if requests are spaced apart [contract 362]', async () => {
             await limit({ day: 3, async: true, policy })
             const stored = async () =>
               (await test.query('select used[6]::int from ratelimiting_metrics'))[0]?.used
@@ -294,7 +294,7 @@ describe('rate-limiting', () => {
       expect(shows(answered)).deep.equal([])
     })
 
-    it('counts no request that an earlier plugin refuses, and shows it no limit', async () => {
+    it('counts no request that an earlier plugin rejects, and shows it no limit', async () => {
       await withKeys('bob')
       await limit({ hour: 1, policy: 'local' })
       for (let i = 0; i < 3; i++) {
@@ -305,7 +305,7 @@ describe('rate-limiting', () => {
       expect((await getAs('bob')).status).equal(200)
     })
 
-    describe('rate-limiting without its counters', () => {
+    describe('rate-limiting while its counters are unavailable', () => {
       const failures = {
         'the datastore is unreachable': async () => {
           away = true
@@ -388,7 +388,7 @@ describe('rate-limiting', () => {
         await start({ plugins: [pause('pause-before', 950), pause('pause-after', 850)] })
       })
 
-      /** One request, with `act` done while it is held before or after rate-limiting. */
+      /** Sends one request, and runs `act` while that is held before or after rate-limiting. */
       async function during(place: 'before' | 'after', act: () => unknown): Promise<RawResponse> {
         setup.configure(`pause-${place}`, {})
         const answered = get()
@@ -414,7 +414,7 @@ describe('rate-limiting', () => {
         })
       }
 
-      it('refuses the request if it exceeds the new limit', async () => {
+      it('rejects the request if it exceeds the new limit', async () => {
         const row = await limit({ day: 5, policy: 'local' })
         for (let i = 0; i < 2; i++) await get()
         const answered = await during('after', () => change(row, { day: 2 }))
@@ -426,7 +426,7 @@ describe('rate-limiting', () => {
         expect(told(answered, 'day')).deep.equal([200, [5, 4]])
       })
 
-      it('accepts and counts the request if its old limit is gone', async () => {
+      it('accepts and counts the request if its old limit was deleted', async () => {
         const row = await limit({ day: 1 })
         expect((await get()).status).equal(200)
         const answered = await during('before', () => change(row, { day: 3 }))
@@ -442,7 +442,7 @@ describe('rate-limiting', () => {
           (name) => headers[name] && Number(headers[name]),
         )
 
-      it('tells the strictest limit and the seconds until it ends', async () => {
+      it('reports the strictest limit and the seconds until its window ends', async () => {
         await limit({ minute: 2, hour: 3, day: 3, policy: 'local' })
         expect(tell(await get())).deep.equal([2, 1, 4, undefined])
         expect(tell(await get())).deep.equal([2, 0, 4, undefined])
@@ -451,7 +451,7 @@ describe('rate-limiting', () => {
         expect(tell(await get())).deep.equal([3, 0, 41_100, undefined])
       })
 
-      it('refuses with the configured status and text, and hides the headers', async () => {
+      it('rejects with the configured status and text, and hides the headers', async () => {
         const texts = { error_code: 503, error_message: 'Slow "down"' }
         await limit({ hour: 1, hide_client_headers: true, ...texts })
         const answers = [await get(), await get()]
@@ -494,7 +494,7 @@ describe('rate-limiting', () => {
         }
       })
 
-      it('refuses redis without a host, and contradicting limits', async () => {
+      it('rejects redis without a host, and contradicting limits', async () => {
         const fault = (config: JsonObject) => limit(config).catch(String)
         expect(await fault({ hour: 1, policy: 'redis' })).contain('required field missing')
         expect(await fault({ second: 20, hour: 10 })).contain(

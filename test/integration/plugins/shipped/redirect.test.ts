@@ -41,7 +41,7 @@ describe('redirect', () => {
     [{ location, status_code: 103 }, 'a response requires a status_code of 200 or higher'],
   ]
   for (const [config, text] of faults)
-    it(`refuses ${JSON.stringify(config)}`, async () => {
+    it(`rejects ${JSON.stringify(config)}`, async () => {
       expect(await plugin.refusalOf(config)).contain(text)
     })
 })

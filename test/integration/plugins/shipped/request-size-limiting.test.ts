@@ -45,7 +45,7 @@ describe('request-size-limiting for a route', () => {
       expect(await statuses('x'.repeat(bytes), 'x'.repeat(bytes + 1))).deep.equal([200, 413])
     })
 
-  it('words the refusal as the client accepts it, also in the middle of a body', async () => {
+  it("formats the rejection according to the client's Accept header, also in the middle of a body", async () => {
     await setup.add('request-size-limiting', { allowed_payload_size: 5, size_unit: 'bytes' })
     for (const body of ['123456', ['123', '456']]) {
       const response = await send(body)
@@ -60,7 +60,7 @@ describe('request-size-limiting for a route', () => {
     expect((await send('123456', 'Expect', '100-continue')).status).equal(413)
   })
 
-  it('asks for a length with require_content_length, unless the body comes in chunks', async () => {
+  it('requires a length with require_content_length, unless the body comes in chunks', async () => {
     await setup.add('request-size-limiting', { require_content_length: true })
     const without = await ask(gateway.port, '/', { headers: ['Host', 'test'] })
     expect(without.status).equal(411)

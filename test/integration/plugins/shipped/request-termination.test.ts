@@ -92,7 +92,7 @@ describe('request-termination', () => {
     expect([matched_route.hosts, matched_route.service]).deep.equal([['test'], { id: matched_service.id }])
   })
 
-  it('lets authentication and limits go first', async () => {
+  it('lets authentication and limits run first', async () => {
     await add({ status_code: 200 })
     await setup.add('key-auth')
     await setup.add('rate-limiting', { year: 1 })
@@ -108,7 +108,7 @@ describe('request-termination', () => {
     [{ status_code: 101 }, 'a response requires a status_code of 200 or higher'],
   ]
   for (const [config, text] of faults)
-    it(`refuses ${JSON.stringify(config)}`, async () => {
+    it(`rejects ${JSON.stringify(config)}`, async () => {
       expect(await add(config).catch(String)).contain(text)
     })
 })

@@ -76,7 +76,7 @@ describe('request-transformer for a route', () => {
     expect(seen.headers).not.have.any.keys('x-a', 'evil')
   })
 
-  it('refuses a client that would leave the path of a template', async () => {
+  it('rejects a request whose values would escape the path of a template', async () => {
     await configure({ replace: { uri: '/files/$(query_params.name)' } })
     expect((await send('/?name=a/b')).seen.url).equal('/files/a/b?name=a/b')
     expect((await send('/?name=a%3Fb%23%20c')).seen.url).equal('/files/a%3Fb%23%20c?name=a%3Fb%23%20c')
@@ -103,13 +103,13 @@ describe('request-transformer for a route', () => {
     expect([status, JSON.parse(body).request_id]).deep.equal([500, headers['x-kong-request-id']])
   })
 
-  it('keeps a JSON text or number in the list that it appends to', async () => {
+  it('keeps a JSON string or number in the list that it appends to', async () => {
     await configure({ append: { body: ['text:b', 'number:b'] } })
     const { seen } = await send('/', ['Content-Type', json], '{"text":"a","number":1}')
     expect(seen.body).equal('{"text":["a","b"],"number":[1,"b"]}')
   })
 
-  it('warns of a template that reads a member of a text', () => {
+  it('warns of a template that reads a member of a string', () => {
     const warnings = pluginWarnings(forRoutes, {
       replace: { uri: '/$(query_params.a.b)' },
       add: { headers: ['a:$(headers["a.b"])', 'b:$(headers.a.b)'], body: ['a:$(headers.a.b)'] },
@@ -140,7 +140,7 @@ describe('request-transformer for a route', () => {
     expect([seen.method, seen.url, seen.body]).deep.equal(['GET', '/?a=1&b=2&c=x%20y', 'b=2&c=x y'])
   })
 
-  it('ends responses to requests that became HEAD', async () => {
+  it('completes the response to a request whose method it has changed to HEAD', async () => {
     await configure({ http_method: 'HEAD' })
     upstream.answer = (_, response) => response.writeHead(200, { 'Content-Length': '5' }).end()
     const { status, body } = await send('/')
@@ -156,7 +156,7 @@ describe('request-transformer for a route', () => {
     [{ http_method: 'CONNECT' }, 'CONNECT opens a tunnel'],
   ]
   for (const [config, text] of faults)
-    it(`refuses ${JSON.stringify(config)}`, async () => {
+    it(`rejects ${JSON.stringify(config)}`, async () => {
       expect(await configure(config).catch(String)).contain(text)
     })
 })

@@ -107,7 +107,7 @@ describe('request-validator', () => {
     expect((await Promise.all(answers)).map(({ status }) => status)).deep.equal([200, 200, 400])
   })
 
-  it('names the field and the location of a schema that it cannot run', async () => {
+  it('reports the field and the location of a schema that it cannot run', async () => {
     const parameter_schema = [{ in: 'query', name: 'a', schema: '{"minimum":"1"}' }]
     const causes: [JsonObject, string][] = [
       [{}, 'set body_schema or parameter_schema'],

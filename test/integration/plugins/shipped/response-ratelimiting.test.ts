@@ -1,4 +1,4 @@
-// response-ratelimiting on real sockets, with an upstream that says what it is asked to say was used.
+// response-ratelimiting on real sockets, with an upstream that reports whatever usage the request specifies.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
@@ -34,7 +34,8 @@ describe('response-ratelimiting', () => {
     await freezeCountingTime(test)
     database = openDatabase(test, patientDatabase)
     upstream = await new Upstream().start()
-    // What the request says is used, and what the gateway told the upstream is left.
+    // The upstream reports the usage that the request specifies, and echoes the remaining counts that the
+    // gateway sent.
     upstream.answer = ({ headers }, response) => {
       const { 'x-use': use, 'x-use-name': name = 'x-kong-limit' } = headers
       if (use !== undefined) response.setHeader(String(name), String(use))
@@ -73,13 +74,13 @@ describe('response-ratelimiting', () => {
 
   async function stop(): Promise<void> {
     await gateway.stop()
-    // What the last responses used is counted after them.
+    // The usage of the last responses is counted after they were sent.
     await cluster.stop()
   }
 
   const get = (use: string | undefined, ...headers: string[]) =>
     ask(gateway.port, '/', { headers: ['Host', 'test', ...(use ? ['X-Use', use] : []), ...headers] })
-  /** Status, then what is left by name and period, e.g. `video-day`. */
+  /** Returns the status, then the remaining count by name and period, e.g. `video-day`. */
   const told = ({ status, headers }: RawResponse, ...shown: string[]) => [
     status,
     ...shown.map((name) => Number(headers[`x-ratelimit-remaining-${name}`])),
@@ -91,7 +92,7 @@ describe('response-ratelimiting', () => {
     beforeEach(() => start(model))
     afterEach(stop)
 
-    /** Counts for all nodes, and refuses requests that cannot be counted, unless `config` says otherwise. */
+    /** Counts for all nodes, and rejects requests that cannot be counted, unless `config` overrides that. */
     const limit = (
       limits: JsonObject,
       { continue_on_error = false, ...config }: JsonObject = {},
@@ -118,7 +119,7 @@ describe('response-ratelimiting', () => {
           expect(refused.headers).not.have.property('content-type')
         })
 
-        it('counts each limit separately, and nothing for a refused request [contract 369]', async () => {
+        it('counts each limit separately, and nothing for a rejected request [contract 369]', async () => {
           await limit({ video: { day: 6, month: 10 }, image: { month: 4 } }, { policy })
           const shown = ['video-day', 'video-month', 'image-month']
           const refused = [429, 0, 4, 1]
@@ -179,7 +180,7 @@ describe('response-ratelimiting', () => {
       expect(await upstreams()).include({ 'x-ratelimit-remaining-video': '-4' })
     })
 
-    it('refuses requests before they go upstream with block_on_first_violation [contract 374]', async () => {
+    it('rejects requests before they go upstream with block_on_first_violation [contract 374]', async () => {
       await limit({ video: { day: 6 }, image: { day: 4 } }, { block_on_first_violation: true })
       expect((await get('video=2, image=4')).status).equal(200)
       const asked = upstream.requests
@@ -190,7 +191,7 @@ describe('response-ratelimiting', () => {
       expect(upstream.requests).equal(asked)
     })
 
-    it('refuses requests with block_on_first_violation after more was used than allowed', async () => {
+    it('rejects requests with block_on_first_violation after more was used than allowed', async () => {
       await limit({ video: { day: 1 } }, { block_on_first_violation: true })
       expect((await get('video=2')).status).equal(200)
       expect((await get(undefined)).status).equal(429)
@@ -203,7 +204,7 @@ describe('response-ratelimiting', () => {
       expect(answered.headers).not.have.property('x-used')
     })
 
-    describe('response-ratelimiting without its counters', () => {
+    describe('response-ratelimiting while its counters are unavailable', () => {
       it('responds with 500 [contract 375]', async () => {
         await limit({ video: { day: 6 } })
         away = true
@@ -246,7 +247,7 @@ describe('response-ratelimiting', () => {
       expect(JSON.parse(answered.body)).deep.equal({ 'x-ratelimit-remaining-video': '3' })
     })
 
-    it('refuses names that no header can have, and contradicting limits', async () => {
+    it('rejects names that no header can have, and contradicting limits', async () => {
       const fault = (limits: JsonObject) => limit(limits).catch(String)
       expect(await fault({ 'two words': { hour: 1 } })).contain("'two words' cannot be part of a header name")
       expect(await fault({ a: { minute: 5, hour: 1 } })).contain('the limit for hour(1.0) cannot be lower')

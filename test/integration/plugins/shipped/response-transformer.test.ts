@@ -39,7 +39,7 @@ describe('response-transformer for a route', () => {
     expect(body).equal('{"new":12345678901234567890,"a":7,"list":[1.0,3],"b":true,"c":"2"}')
   })
 
-  it('refuses a number that is none', async () => {
+  it('rejects a value of type number that is not a number', async () => {
     const config = { add: { json: ['a:x'], json_types: ['number'] } }
     const refusal = await setup.add('response-transformer', config).catch(String)
     expect(refusal).contain("the value of 'a' is not a number")

@@ -124,7 +124,7 @@ describe('session', () => {
     expect((await get('/?apikey=bob')).status).to.be.at.least(500)
   })
 
-  it('is named as a problem of the node if its stored secret is the placeholder or null', () => {
+  it('is reported as a problem of the node if its stored secret is the placeholder or null', () => {
     for (const secret of ['<random>', null]) {
       const config = completeConfig(session, { secret })
       expect(findConfigProblem(session, config, config)).to.deep.equal({
@@ -160,7 +160,7 @@ describe('session', () => {
       expect(state.isIn).equal(true)
     })
 
-  it('tells the service the groups of the login, unless acl hides them', async () => {
+  it('sends the service the groups of the login, unless acl hides them', async () => {
     await configure()
     const lua = await setup.add('pre-function', { access: ['ngx.ctx.authenticated_groups = {"a", "b"}'] })
     const cookie = jar(await get('/', 'apikey', 'bob'))
@@ -207,7 +207,7 @@ describe('session', () => {
 
   const stored = { storage: 'kong', rolling_timeout: 100, stale_ttl: 10 }
 
-  it('gives a replaced cookie no successor, and no more time for being used', async () => {
+  it('does not renew a replaced cookie, or extend its lifetime when it is used', async () => {
     await configure({ ...stored, remember: true })
     const [old = ''] = jar(await get('/', 'apikey', 'bob')).split('; ')
     pass(80)
@@ -226,7 +226,7 @@ describe('session', () => {
   })
 
   for (const by of ['old', 'new'])
-    it(`ends all cookies of parallel renewals at a logout with the ${by} one`, async () => {
+    it(`invalidates all cookies of parallel renewals at a logout with the ${by} one`, async () => {
       await configure(stored)
       const old = jar(await get('/', 'apikey', 'bob'))
       pass(80)
@@ -242,7 +242,7 @@ describe('session', () => {
       for (const cookie of [old, first, second]) expect((await isIn(cookie)).isIn).equal(false)
     })
 
-  it('keeps a stored session beyond the time of its first cookie', async () => {
+  it('keeps a stored session beyond the lifetime of its first cookie', async () => {
     await configure({ ...stored, remember: true, remember_rolling_timeout: 200 })
     const responses = [await get('/', 'apikey', 'bob')]
     for (let i = 0; i < 6; i++) {
@@ -255,7 +255,7 @@ describe('session', () => {
     expect((await isIn(jar(...responses))).isIn).equal(true)
   })
 
-  it('ends the cookies that the remembered one has restored at a logout @slow', async () => {
+  it('invalidates at logout the cookies that were restored from the remember cookie @slow', async () => {
     await configure({ ...stored, remember: true })
     const [, remember = ''] = jar(await get('/', 'apikey', 'bob')).split('; ')
     const [one, other] = [(await isIn(remember)).next, (await isIn(remember)).next]
@@ -277,7 +277,7 @@ describe('session', () => {
     expect((await isIn(next)).isIn).equal(true)
   })
 
-  it('gives the cookie that outlives the browser at a login alone', async () => {
+  it('sets the persistent remember cookie only at a login', async () => {
     await configure({ remember: true })
     const [cookie = ''] = jar(await get('/', 'apikey', 'bob')).split('; ')
     const answered = await get('/', 'Cookie', cookie)
@@ -317,7 +317,7 @@ describe('session', () => {
     })
 
   for (const storage of ['cookie', 'kong'])
-    it(`ends when its key is changed in place, but not its tags, with storage ${storage}`, async () => {
+    it(`ends when its key is changed in place, but not when its tags change, with storage ${storage}`, async () => {
       await configure({ storage })
       const key = setup.addKey(setup.addConsumer('eve'), 'lost')
       const cookie = jar(await get('/', 'apikey', 'lost'))
@@ -396,7 +396,7 @@ describe('session', () => {
     expect(warnings()).deep.equal([])
   })
 
-  it('begins a new session by the cookie that outlives the browser', async () => {
+  it('begins a new session from the persistent remember cookie', async () => {
     await configure({ remember: true, remember_rolling_timeout: 1000 })
     const login = await get('/', 'apikey', 'bob')
     expect(setCookies(login)[1]).match(/^remember=.*; Expires=Mon, 15 Jan 2024 12:16:40 GMT; Max-Age=1000$/)
@@ -431,7 +431,7 @@ describe('session', () => {
     expect((await next).isIn).equal(true)
   })
 
-  it('answers 503 to a cookie whose row is pending, stores the row later, and then knows its end', async () => {
+  it("responds with 503 to a cookie whose row is pending, stores the row later, and then detects the session's end", async () => {
     await configure({ storage: 'kong' })
     failWrites(new WriteFailed('away', 'datastore-away'))
     const cookie = await logInSlowly()
@@ -473,7 +473,7 @@ describe('session', () => {
     cookie = jar(await get('/', 'Cookie', cookie))
     writer.onWrite = () => {}
     const [row] = writer.rows(sessions)
-    // A renewal of another node, which has a later end.
+    // A renewal of another node, which has a later expiry.
     const newer = {
       data: JSON.stringify({
         ...JSON.parse(String(row?.data)),
@@ -498,7 +498,7 @@ describe('session', () => {
     await until(() => gateway.lines.some(({ sentence }) => sentence === 'sessions could not be stored'))
   })
 
-  it('ends with its row, its consumer, and the secret', async () => {
+  it('ends when its row or consumer is deleted, or the secret changes', async () => {
     await configure({ storage: 'kong' })
     const cookie = jar(await get('/', 'apikey', 'bob'))
     const [row] = writer.rows(sessions)
@@ -516,7 +516,7 @@ describe('session', () => {
     expect((await isIn(other)).isIn).equal(false)
   })
 
-  it('counts more than another credential', async () => {
+  it('takes precedence over another credential', async () => {
     await configure()
     const bob = jar(await get('/', 'apikey', 'bob'))
     const answered = await get('/', 'Cookie', bob, 'apikey', 'ann')
@@ -544,7 +544,7 @@ describe('session', () => {
     expect(jar(await send('{"session_logout":true}'))).equal('session=')
   })
 
-  it('tells clients and upstreams about the session, and drops what clients claim', async () => {
+  it('sends session headers to clients and upstreams, and drops those that clients send', async () => {
     await configure({ request_headers: ['subject', 'id'], response_headers: ['id', 'rolling-timeout'] })
     const login = await get('/', 'apikey', 'bob', 'Session-Subject', 'ann')
     expect(seen(login).headers).not.have.property('session-subject')
@@ -554,7 +554,7 @@ describe('session', () => {
     expect(seen(again).headers).include({ 'session-subject': 'bob', 'session-id': id })
   })
 
-  it('takes the field names of Kong 3.1', async () => {
+  it('accepts the field names of Kong 3.1', async () => {
     await configure({ cookie_lifetime: 60, cookie_idletime: null, cookie_samesite: 'off', cookie_renew: 5 })
     expect(plugin.config).include({ rolling_timeout: 60, idling_timeout: 0, cookie_same_site: 'Lax' })
     expect(plugin.config).not.have.property('cookie_renew')

@@ -1,5 +1,5 @@
-// Cloud functions and cache hits beside other plugins.
-// test/system/proxy/combinations pairs them with all guards.
+// Tests cloud functions and cache hits, which respond instead of the service, combined with other plugins.
+// test/system/proxy/combinations pairs them with all security plugins.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { definePlugin, type Phases, Refusal } from '../../../../src/plugins/api/plugin.ts'
@@ -10,7 +10,7 @@ import { completionWith, MockProvider } from '../../../support/plugins/mock-prov
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { until } from '../../../support/wait.ts'
 
-describe('stand-ins for the service', () => {
+describe('plugins that respond instead of the service', () => {
   const cached = { strategy: 'memory', content_type: ['application/json'] }
   let resources: AsyncDisposableStack
   let route: RoutePlugin
@@ -59,7 +59,7 @@ describe('stand-ins for the service', () => {
         .and.not.have.any.keys('age', 'via')
     })
 
-    it('is that of the request as the last plugin has left it', async () => {
+    it('matches the request as the last plugin has left it', async () => {
       route.upstream.answer = ({ headers }, response) =>
         response.setHeader('Content-Type', 'application/json').end(`"${headers['x-tenant']}"`)
       await route.configure({ ...cached, vary_headers: ['X-Tenant'] })
@@ -74,7 +74,7 @@ describe('stand-ins for the service', () => {
       expect(seen).deep.equal(['Miss undefined', 'Miss acme', 'Miss globex', 'Hit acme'])
     })
 
-    it('is that of the server that a plugin has chosen', async () => {
+    it('matches the server that a plugin has chosen', async () => {
       await route.configure(cached)
       const choose = `kong.service.set_target("127.0.0.1", tonumber(kong.request.get_header("X-Port")))`
       await route.setup.add('post-function', { access: [`${choose} ngx.req.set_header("Host", "shop")`] })
@@ -86,7 +86,7 @@ describe('stand-ins for the service', () => {
       expect(bodies).deep.equal(['{"card":"4111"}', '{}'])
     })
 
-    it('is that of the caller whom a later plugin has authenticated', async () => {
+    it('matches the caller whom a later plugin has authenticated', async () => {
       late.access = (request) => {
         request.credential = { id: request.headers.get('x-name') ?? null }
         return undefined
@@ -100,7 +100,7 @@ describe('stand-ins for the service', () => {
       expect(statuses).deep.equal(['Miss', 'Miss', 'Hit'])
     })
 
-    it('outlasts a write that could not reach the service', async () => {
+    it('survives a write that could not reach the service', async () => {
       await route.configure(cached)
       route.upstream.answer = (_, response) =>
         response.writeHead(200, { 'Content-Type': 'application/json', Connection: 'close' }).end('{}')
@@ -122,7 +122,7 @@ describe('stand-ins for the service', () => {
       })
     })
 
-    it("is masked by a plugin that edits only the service's responses", async () => {
+    it("is rewritten by a plugin that edits only the service's responses", async () => {
       route.upstream.answer = (_, response) =>
         response.setHeader('Content-Type', 'application/json').end('{}')
       late.headers = (response) => {
@@ -133,7 +133,7 @@ describe('stand-ins for the service', () => {
       expect([miss.body, hit.body, hit.headers['x-cache-status']]).deep.equal(['masked', 'masked', 'Hit'])
     })
 
-    it('is withheld from a consumer as soon as request-termination shuts it out', async () => {
+    it('is withheld from a consumer as soon as request-termination blocks that consumer', async () => {
       const consumer = route.setup.addConsumer('bob')
       route.setup.addKey(consumer, 'key')
       await route.configure(cached)

@@ -22,7 +22,7 @@ describe('standard-webhooks', () => {
     return (await plugin.send('/', headers, { method: 'POST', body })).status
   }
 
-  it('accepts signed requests alone, with their body', async () => {
+  it('accepts only signed requests, with their body', async () => {
     const body = '{"ä":1}'
     expect(await post(sign('s3cret', body))).equal(200)
     expect(plugin.upstream.seen.at(-1)?.body).equal(body)
@@ -40,7 +40,7 @@ describe('standard-webhooks', () => {
   it('reads a long body once for any number of signatures', async () => {
     const start = process.cpuUsage()
     expect(await post('v1, '.repeat(3000), 'x'.repeat(2 ** 20))).equal(400)
-    // Once for each signature, it takes some 2.5 s of a core, otherwise 0.1 s.
+    // Reading it once per signature takes about 2.5 s of CPU time, and reading it once takes 0.1 s.
     expect(process.cpuUsage(start).user).below(1_500_000)
   })
 
@@ -67,7 +67,7 @@ describe('standard-webhooks', () => {
     }
   })
 
-  it('refuses a request that lacks one of the three headers, or the code of its signature', async () => {
+  it('rejects a request that lacks one of the three headers, or the MAC in its signature', async () => {
     const mac = createHmac('sha256', 's3cret').update(`.${now}.`).digest('base64')
     const timestamp = ['webhook-timestamp', String(now)]
     for (const headers of [
@@ -83,7 +83,7 @@ describe('standard-webhooks', () => {
     expect([await post(sign('s3cret', ''), ''), await post(sign('other', ''), '')]).deep.equal([200, 400])
   })
 
-  it('never takes an empty key', async () => {
+  it('never accepts an empty key', async () => {
     expect(await plugin.refusalOf({ secret_v1: 'whsec_' })).include('must have a key after whsec_')
     const row = await plugin.configure({ secret_v1: 'whsec_=' })
     expect(await post(sign('', '{"ä":1}'))).equal(400)
@@ -109,7 +109,7 @@ describe('standard-webhooks', () => {
     expect(await post(sign('{vault://env/troop-test-secret}', '{"ä":1}'))).equal(503)
   })
 
-  it('refuses requests that are older or newer than the tolerance', async () => {
+  it('rejects requests that are older or newer than the tolerance', async () => {
     await plugin.configure({ secret_v1: 's3cret', tolerance_second: 10 })
     const statuses = []
     for (const time of [now - 11, now - 10, now + 10, now + 11])

@@ -84,7 +84,7 @@ describe('traces', () => {
     }
   }
 
-  it('have the status of a gRPC call, and blame the request only for faults of the server', async () => {
+  it('have the status of a gRPC call, and mark the request as failed only for server errors', async () => {
     const sessions: Http2Session[] = []
     const service = createServer().on('session', (session) => sessions.push(session))
     service.on('stream', (stream: ServerHttp2Stream, { ':path': path = '' }) => {
@@ -116,7 +116,7 @@ describe('traces', () => {
     }
   })
 
-  it('name the path of the route that has matched', async () => {
+  it('record the path of the route that has matched', async () => {
     gateway.add('routes', { ...routeRow, paths: ['~/a/[0-9]+', '~/b/[0-9]+', '/b'] })
     await addOtel()
     for (const [target, path] of [
@@ -128,7 +128,7 @@ describe('traces', () => {
     }
   })
 
-  it('mark a request whose response breaks off after its head', async () => {
+  it('mark a request whose response is aborted after its headers', async () => {
     await addOtel()
     await addZipkin()
     const cut = Promise.withResolvers<() => void>()
@@ -152,7 +152,7 @@ describe('traces', () => {
     const spansOf = async (id: string, count: number) =>
       (await otlp.waitFor(id, count)) as [ReceivedSpan, ReceivedSpan, ReceivedSpan]
 
-    it("lead from the client's span through the request and its attempt to the service", async () => {
+    it("link the client's span to the service through the request and its attempt", async () => {
       await addOtel({ resource_attributes: { 'service.name': 'tür' }, headers: { 'X-Token': 't' } })
       await send('/orders/7?apikey=secret', [
         ...sampled,
@@ -202,7 +202,7 @@ describe('traces', () => {
       expect(passed().traceparent).include(second.id).and.not.include(first.id)
     })
 
-    it('cover requests that an earlier plugin refuses, and requests without a route', async () => {
+    it('cover requests that an earlier plugin rejects, and requests without a route', async () => {
       await addOtel()
       await add('key-auth')
       const refused = await spansOf((await send('/orders', sampled)).id, 1)
@@ -261,7 +261,7 @@ describe('traces', () => {
       expect(otlp.spansOf(first.id)).length(2)
     })
 
-    it('wait in the queue while the receiver fails, and requests do not', async () => {
+    it('wait in the queue while the receiver fails, without delaying requests', async () => {
       await addOtel({ queue: { max_batch_size: 200, max_coalescing_delay: 0, max_retry_delay: 0.05 } })
       otlp.status = 503
       const first = await send('/orders')
@@ -295,7 +295,7 @@ describe('traces', () => {
       expect(passed().traceparent).match(/-02$/)
     })
 
-    it('are not sent again after a status that OTLP calls final, so that later ones do not wait', async () => {
+    it('are not sent again after a status that OTLP defines as not retryable, so that later ones do not wait', async () => {
       await addOtel()
       otlp.status = 400
       const refused = await send('/orders')
@@ -305,7 +305,7 @@ describe('traces', () => {
       expect(otlp.spansOf(refused.id)).deep.equal([])
     })
 
-    it("have only the beginning of a client's long texts, and no long tracestate", async () => {
+    it("have only the beginning of a client's long strings, and no long tracestate", async () => {
       await addOtel()
       const long = 'a'.repeat(3000)
       await send(`/orders/${long}`, [...sampled, 'User-Agent', long, 'tracestate', `a=${long}`])
@@ -365,7 +365,7 @@ describe('traces', () => {
       expect(JSON.parse(accessLines[0] ?? '')).include({ trace_id: traceId })
     })
 
-    it('go to the former field `endpoint`', async () => {
+    it('are sent to the URL in the deprecated field `endpoint`', async () => {
       await add('opentelemetry', { ...patient, endpoint: otlp.endpoint, batch_span_count: 1 })
       await spansOf((await send('/orders')).id, 2)
       expect(otlp.batches).length(2)
@@ -431,14 +431,14 @@ describe('traces', () => {
       expect(second.tags).not.have.property('error')
     })
 
-    it("take the client's tags, except for those of the plugin and of its configuration", async () => {
+    it("accept the client's tags, except for those of the plugin and of its configuration", async () => {
       await addZipkin({ static_tags: [{ name: 'env', value: 'live' }] })
       await send('/orders', ['Zipkin-Tags', 'a=b=c; env=test; error=true; kong.consumer=ann; alone'])
       const [, , { tags }] = await spans(3)
       expect(tags).include({ a: 'b=c', env: 'live' }).and.not.have.any.keys('error', 'kong.consumer', 'alone')
     })
 
-    it('take the tags of X-Tags under the name x_tags', async () => {
+    it('read the tags of X-Tags under the name x_tags', async () => {
       await addZipkin({ tags_header: 'x_tags' })
       await send('/orders', ['X-Tags', 'a=b'])
       expect((await spans(3))[2].tags).include({ a: 'b' })

@@ -36,7 +36,7 @@ import { GrpcClient, GrpcServer } from '../../../support/proxy/grpc-server.ts'
 import { ask, begin, type RawRequest } from '../../../support/proxy/raw-http.ts'
 import { nextEvent, retryUntil, until } from '../../../support/wait.ts'
 
-/** A server that names itself. */
+/** A server that responds with its own name. */
 class Target {
   readonly requests: { readonly method: string; readonly host: string; readonly body: string }[] = []
   readonly probes: IncomingMessage[] = []
@@ -140,7 +140,7 @@ describe('balancing', () => {
     monitor.update([{ upstream: upstreamRow('up', row), targets: rows, certificate: null }], [])
   }
 
-  /** Waits for names longer than a write would. */
+  /** Waits longer for DNS names than a write would. */
   async function settle(): Promise<void> {
     for (let wait = monitor.settle(); wait; wait = monitor.settle()) await wait
   }
@@ -150,7 +150,7 @@ describe('balancing', () => {
   const healths = () => [...monitor.upstreams].flatMap((one) => one.targets.map(({ health }) => health))
   const counts = () => targets.map(({ requests }) => requests.length)
 
-  it('shares requests by weight, and names the target in Host', async () => {
+  it('shares requests by weight, and sends the target as Host', async () => {
     configure([100, 200, 0])
     for (let i = 0; i < 30; i++) expect((await send()).status).to.equal(200)
     expect(counts()).to.deep.equal([10, 20, 0])
@@ -166,7 +166,7 @@ describe('balancing', () => {
     const mark = (i: number, isHealthy: boolean) =>
       monitor.find('id of up')?.setHealth(textOf(i), undefined, isHealthy)
     const use = () => monitor.find('id of up')?.addressReports.flatMap((report) => report.standby ?? [])
-    /** Returns the indices of the targets that answer some requests, and -1 for an error. */
+    /** Returns the indices of the targets that respond to some requests, and -1 for an error. */
     const servers = async (request?: RawRequest) => {
       const bodies = new Set<string>()
       for (let i = 0; i < 4; i++) bodies.add((await send(request)).body)
@@ -184,7 +184,7 @@ describe('balancing', () => {
     for (const row of [{}, { algorithm: 'least-connections' }, { algorithm: 'latency' }, hashing]) {
       const algorithm = row.algorithm ?? 'round-robin'
 
-      it(`uses it only while no primary is healthy, by ${algorithm}`, async () => {
+      it(`uses the standby only while no primary is healthy, with ${algorithm}`, async () => {
         setUp(row)
         mark(0, false)
         expect([await servers(), use()]).to.deep.equal([[1], ['waiting']])
@@ -194,7 +194,7 @@ describe('balancing', () => {
         expect(await servers()).to.deep.equal([0])
       })
 
-      it(`retries at it after all primaries, without health checks, by ${algorithm}`, async () => {
+      it(`retries at the standby after all primaries, without health checks, with ${algorithm}`, async () => {
         setUp(row)
         await targets[0]?.stop()
         expect(await servers(post)).to.deep.equal([1])
@@ -202,7 +202,7 @@ describe('balancing', () => {
         expect(await servers()).to.deep.equal([2])
       })
 
-      it(`brings a primary back by a trial, and hides a failed one, by ${algorithm}`, async () => {
+      it(`restores a primary through a trial request, and hides a failed trial from the client, with ${algorithm}`, async () => {
         setUp({ ...row, healthchecks: { passive: passiveChecks(1) } })
         const [first] = targets as [Target]
         mark(1, false)
@@ -216,7 +216,7 @@ describe('balancing', () => {
       })
     }
 
-    it('keeps the retries at a primary that accepts them, until that is unhealthy', async () => {
+    it('keeps the retries at a primary that accepts them, until that primary is unhealthy', async () => {
       const [first, second] = targets as [Target, Target]
       first.respond = (response) => void response.destroy()
       await second.stop()
@@ -226,14 +226,14 @@ describe('balancing', () => {
       expect(await servers()).to.deep.equal([2])
     })
 
-    it('gets the retry of a request during which the primary has stopped', async () => {
+    it('sends the standby the retry of a request during which the primary has stopped', async () => {
       const [first] = targets as [Target]
       update([...targetRows({ [textOf(0)]: 100 }), standby()])
       first.respond = () => void first.stop()
       expect(await servers()).to.deep.equal([2])
     })
 
-    it('gives it a trial only while the primaries are out', async () => {
+    it('sends the standby a trial request only while the primaries are unhealthy', async () => {
       const row = { healthchecks: { passive: passiveChecks(1) } }
       const third = targets[2] as Target
       setUp(row, 0)
@@ -247,7 +247,7 @@ describe('balancing', () => {
       expect(await servers()).to.deep.equal([2])
     })
 
-    it('applies the threshold to the primaries and to the standbys apart', async () => {
+    it('applies the threshold to the primaries and to the standbys separately', async () => {
       setUp({ healthchecks: { threshold: 70 } })
       const state = async () => [await servers(), monitor.find('id of up')?.isServing]
       mark(2, false)
@@ -258,7 +258,7 @@ describe('balancing', () => {
       expect(await state()).to.deep.equal([[2], true])
     })
 
-    it('follows a change of its role, and leaves it out with the weight 0', async () => {
+    it("follows a change of the standby's role, and excludes a standby with weight 0", async () => {
       setUp()
       expect(await servers()).to.deep.equal([0, 1])
       configure()
@@ -267,7 +267,7 @@ describe('balancing', () => {
       expect(await servers()).to.deep.equal([-1])
     })
 
-    it('moves no hashed client when it is added', () => {
+    it('moves no hashed client when the standby is added', () => {
       const owners = () =>
         Array.from({ length: 200 }, (_, i) => balancing.find('up')?.choose([], `${i}`)?.port)
       configure([100, 100], hashing)
@@ -276,7 +276,7 @@ describe('balancing', () => {
       expect(owners()).to.deep.equal(before)
     })
 
-    it('serves while DNS fails for a new primary, and no longer @slow', async () => {
+    it('uses the standby only while DNS fails for a new primary @slow', async () => {
       dns.names.set('a.test', 'server failure')
       update([...targetRows({ [`a.test:${targets[0]?.port}`]: 100 }), standby()])
       await until(() => use()?.[0] === 'serving')
@@ -286,7 +286,7 @@ describe('balancing', () => {
       expect(await servers()).to.deep.equal([0])
     })
 
-    it('waits for the first lookup of a primary, and serves if that finds no address', async () => {
+    it('waits for the first DNS lookup of a primary, and uses the standby if that finds no address', async () => {
       update([...targetRows({ 'absent.test:80': 100 }), standby()])
       expect(balancing.find('up')?.choose([])).to.equal(undefined)
       await settle()
@@ -294,7 +294,7 @@ describe('balancing', () => {
     })
   })
 
-  it('hides a failed trial from its client, and takes the target back after a good one', async () => {
+  it('hides a failed trial request from its client, and marks the target healthy after a successful one', async () => {
     configure([100, 100], { healthchecks: { passive: passiveChecks(1) } })
     const [first, second] = targets as [Target, Target]
     first.status = 503
@@ -314,7 +314,7 @@ describe('balancing', () => {
     expect(healths()).to.deep.equal(['HEALTHY', 'HEALTHY'])
   })
 
-  it('keeps a target out whose trial breaks off, and takes it back for a stream that lasts @slow', async () => {
+  it('keeps a target unhealthy if its trial request is aborted, and restores it for a stream that stays open @slow', async () => {
     configure([100], { healthchecks: { passive: passiveChecks(1) } })
     const service = gateway.add('services', { host: 'up' })
     gateway.add('routes', { hosts: ['patient'], service: service.id as string })
@@ -367,7 +367,7 @@ describe('balancing', () => {
       }
     })
 
-  it('takes a target back when it upgrades the connection of a trial', async () => {
+  it('marks a target healthy when it upgrades the connection of a trial request', async () => {
     configure([100], { healthchecks: { passive: passiveChecks(1) } })
     const [first] = targets as [Target]
     first.status = 503
@@ -386,7 +386,7 @@ describe('balancing', () => {
     expect(healths()).to.deep.equal(['HEALTHY'])
   })
 
-  it('sends nothing to targets that may be removed without the knowledge of this node', async () => {
+  it("sends nothing to targets that may have been removed without this node's knowledge", async () => {
     configure([100, 100, 100], { healthchecks: { passive: passiveChecks(1) } })
     expect((await send()).status).to.equal(200)
     freshness.clear()
@@ -396,7 +396,7 @@ describe('balancing', () => {
     expect(healths()).to.deep.equal(['HEALTHY', 'HEALTHY', 'HEALTHY'])
   })
 
-  it('leaves hosts that are no names of upstreams to DNS, and says when no target is left', async () => {
+  it('resolves hosts that are not upstream names through DNS, and reports when no target is left', async () => {
     const answer = await send()
     expect([answer.status, answer.body]).to.deep.equal([503, answer.body])
     expect(answer.body).to.contain('name resolution failed')
@@ -406,7 +406,7 @@ describe('balancing', () => {
     expect((await send()).body).to.contain('name resolution failed')
   })
 
-  it('sends requests that a target refused to another one, whatever their method, and takes it out', async () => {
+  it('retries requests of any method at another target if one refuses the connection, and marks that target unhealthy', async () => {
     configure([100, 100], { healthchecks: { passive: passiveChecks(2) } })
     await targets[0]?.stop()
     for (let i = 0; i < 10; i++) expect((await send(post)).status).to.equal(200)
@@ -418,7 +418,7 @@ describe('balancing', () => {
     expect(logged).to.deep.equal([`an upstream fails: http://127.0.0.1:${targets[0]?.port}`])
   })
 
-  it('repeats only requests that may be repeated after they were sent', async () => {
+  it('retries only requests that are safe to repeat after they were sent', async () => {
     configure([100, 100])
     ;(targets[0] as Target).respond = (response) => void response.destroy()
     for (let i = 0; i < 6; i++) expect((await send()).status).to.equal(200)
@@ -426,14 +426,14 @@ describe('balancing', () => {
     expect(statuses.sort()).to.deep.equal([200, 200, 502, 502])
   })
 
-  it('takes out a target by the statuses of its responses', async () => {
+  it('marks a target unhealthy based on its response statuses', async () => {
     configure([100, 100], { healthchecks: { passive: passiveChecks(3) } })
     ;(targets[0] as Target).status = 503
     for (let i = 0; i < 20; i++) await send()
     expect(counts()).to.deep.equal([3, 17, 0])
   })
 
-  it('sends a removed target nothing that begins later, and waits for its open requests', async () => {
+  it('sends a removed target no new requests, and waits for its open requests', async () => {
     configure()
     const responses: ServerResponse[] = []
     for (const target of targets) target.respond = (response) => void responses.push(response)
@@ -456,7 +456,7 @@ describe('balancing', () => {
     expect(counts()[0]).to.equal(1)
   })
 
-  it('chooses again if the target leaves before the request is sent to it', async () => {
+  it('chooses another target if the chosen one is removed before the request is sent to it', async () => {
     configure([100])
     // The upload has no length, so it is read for a while after the choice of a target.
     const service = gateway.add('services', { host: 'up' }).id as string
@@ -474,7 +474,7 @@ describe('balancing', () => {
     expect([status, counts(), targets[1]?.requests[0]?.body]).to.deep.equal([200, [0, 1, 0], 'halfhalf'])
   })
 
-  it('sends a large upload to the successor of a target that is replaced while it is read', async () => {
+  it('sends a large upload to the new target if the chosen one is replaced while the upload is read', async () => {
     configure([100])
     const half = 'x'.repeat(100_000)
     const upload = begin(gateway.port, '/', {
@@ -491,9 +491,9 @@ describe('balancing', () => {
     expect([status, counts(), targets[1]?.requests[0]?.body.length]).to.deep.equal([200, [0, 1, 0], 200_000])
   })
 
-  it('finds the successors of targets that are all replaced in the middle of a choice', async () => {
+  it('finds the new targets if all targets are replaced while one is being chosen', async () => {
     const find = balancing.find.bind(balancing)
-    // The main thread runs beside the worker, so it can act after any look for the upstream.
+    // The main thread runs concurrently with the worker, so it can act after any lookup of the upstream.
     for (const looks of [1, 2]) {
       configure([100])
       let left = looks
@@ -528,7 +528,7 @@ describe('balancing', () => {
     expect(balancing.find('up')?.isResolving).to.equal(true)
   })
 
-  it('keeps the verdicts of targets that stay when others come', async () => {
+  it('keeps the health status of existing targets when others are added', async () => {
     const checks = { healthchecks: { passive: passiveChecks(1) } }
     configure([100, 100], checks)
     await targets[0]?.stop()
@@ -539,7 +539,7 @@ describe('balancing', () => {
     expect(counts()[2]).to.equal(4)
   })
 
-  it('blames no target for a timeout while memory is exhausted', async () => {
+  it('does not count a timeout against a target while memory is exhausted', async () => {
     const [first] = targets as [Target]
     configure([100], { healthchecks: { passive: passiveChecks(1) } })
     first.respond = () => {}
@@ -551,7 +551,7 @@ describe('balancing', () => {
     await until(() => healths()[0] === 'UNHEALTHY')
   })
 
-  it('probes targets: out when one fails, and back when it answers', async () => {
+  it('marks a target unhealthy when its probes fail, and healthy when it responds', async () => {
     const healthy = { interval: 0.02, successes: 2, http_statuses: [200] }
     const unhealthy = { interval: 0.02, http_failures: 2, tcp_failures: 2, timeouts: 2, http_statuses: [503] }
     const headers = { 'X-Probe': ['yes'] }
@@ -580,7 +580,7 @@ describe('balancing', () => {
     await until(() => healths()[0] === 'HEALTHY')
   })
 
-  it('takes verdicts by hand, until a request says otherwise', async () => {
+  it("accepts a manual health override, until a request's result contradicts it", async () => {
     configure([100, 100], { healthchecks: { passive: passiveChecks(5, 1) } })
     const [upstream] = monitor.upstreams
     const first = `127.0.0.1:${targets[0]?.port}`
@@ -593,7 +593,7 @@ describe('balancing', () => {
     expect(counts()).to.deep.equal([2, 6, 0])
   })
 
-  it('applies a mark by a name to the addresses with its port', async () => {
+  it('applies a health override for a host name to its addresses with the same port', async () => {
     const services = targets.map(({ port }) => ({ name: 'a.test', port, priority: 1, weight: 1 }))
     dns.names.set('a.test', { addresses: ['127.0.0.1'], ttlSeconds: 60 })
     dns.names.set('srv.test', { addresses: [], ttlSeconds: 60, services })
@@ -708,7 +708,7 @@ describe('balancing', () => {
     })
 
     for (const kind of ['target', 'standby', 'service'])
-      it(`reaches the lowest one that accepts a connection, for a ${kind}`, async () => {
+      it(`reaches the lowest priority that accepts a connection, for a ${kind}`, async () => {
         update(targetRows({ 'web.test:80': 1 }).map((row) => ({ ...row, failover: kind === 'standby' })))
         const request = kind === 'service' ? addWebService({ retries: 2 }) : send
         for (const target of targets) {
@@ -728,14 +728,14 @@ describe('balancing', () => {
         expect([(await send()).status, third.requests.length]).to.deep.equal([502, 0])
       })
 
-    it('goes on to the next one if a standby stops during the request', async () => {
+    it('moves on to the next priority if a standby stops during the request', async () => {
       const [first, second, third] = targets as [Target, Target, Target]
       await first.stop()
       second.respond = () => void second.stop()
       expect((await addWebService({ retries: 5 })()).body).to.equal(`${third.port}`)
     })
 
-    it('uses the lowest healthy one, and returns', async () => {
+    it('uses the lowest healthy priority, and returns to a lower one when that recovers', async () => {
       update(targetRows({ 'web.test:80': 1 }))
       await settle()
       const upstream = monitor.find('id of up')
@@ -757,7 +757,7 @@ describe('balancing', () => {
     expect(counts()).to.deep.equal([0, 3, 0])
   })
 
-  it('names the server of a record in Host as soon as the upstream has `use_srv_name`', async () => {
+  it("sends the SRV record's server name as Host as soon as the upstream has `use_srv_name`", async () => {
     addRecords()
     const [{ port, requests }] = targets as [Target]
     for (const use_srv_name of [false, true]) {
@@ -777,8 +777,8 @@ describe('balancing', () => {
   })
 
   /**
-   * A test has no port 80 of its own, so the refusal comes before any connection. Returns the hosts that have
-   * refused.
+   * A test has no port 80 of its own, so the connection is refused before any connection. Returns the hosts
+   * that have refused.
    */
   function refuseAllNames(): readonly string[] {
     const refused: string[] = []
@@ -792,7 +792,7 @@ describe('balancing', () => {
     return refused
   }
 
-  it('finds a service without a port by SRV records after its address has refused once', async () => {
+  it('finds a service without a port by SRV records after its address has refused a connection once', async () => {
     addRecords(['127.0.0.1'])
     const refused = refuseAllNames()
     expect((await addWebService({ retries: 5 })(post)).status).to.equal(200)
@@ -807,7 +807,7 @@ describe('balancing', () => {
     expect(refused).to.have.length(3)
   })
 
-  it('asks for no SRV record of a service with a port and an address, even if it fails', async () => {
+  it('queries no SRV record of a service with a port and an address, even if it fails', async () => {
     addRecords(['127.0.0.1'])
     const sendToWeb = addWebService({ port: targets[0]?.port as number })
     expect((await sendToWeb()).body).to.equal(`${targets[0]?.port}`)
@@ -833,7 +833,7 @@ describe('balancing', () => {
     await retryUntil(sendBoth, () => moved.requests.length >= 4)
   })
 
-  it('asks targets for the certificate of their own name, or of the host that the upstream names', async () => {
+  it("verifies a target's certificate against its own name, or against the host that the upstream configures", async () => {
     const server = https.createServer({ cert: certificate, key: certificateKey }, (_, response) =>
       response.end(),
     )
@@ -854,7 +854,7 @@ describe('balancing', () => {
     server.close()
   })
 
-  it('blames no target for clients that leave', async () => {
+  it("does not count a client's disconnect against a target", async () => {
     configure([100], { healthchecks: { passive: passiveChecks(1) } })
     const [target] = targets as [Target]
     target.respond = () => undefined
@@ -938,7 +938,7 @@ describe('balancing', () => {
     })
   }
 
-  it('repeats gRPC calls that a server did not process before GOAWAY, elsewhere if it is gone @slow', async () => {
+  it('retries gRPC calls that a server did not process before GOAWAY, at another server if that one has stopped @slow', async () => {
     addGrpcRoute()
     const calls = [0, 0]
     const sessions: ServerHttp2Session[] = []
@@ -946,7 +946,7 @@ describe('balancing', () => {
       const server = createHttp2Server().on('session', (session) => sessions.push(session))
       return server.on('stream', (stream) => {
         stream.on('error', () => {})
-        // The first server takes one call on each connection.
+        // The first server accepts one call on each connection.
         if (i === 0 && Number(stream.id) > 1) {
           stream.session?.goaway(constants.NGHTTP2_NO_ERROR, 1)
           return

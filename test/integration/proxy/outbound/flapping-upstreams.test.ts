@@ -1,5 +1,5 @@
-// Upstreams that fail in every way that there is, again and again: each with its status and its reason, and
-// nothing is left behind of it.
+// Tests upstreams that repeatedly fail in every possible way. Each failure must give its own status and
+// reason, and leak nothing.
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
@@ -60,7 +60,7 @@ describe('failing upstream', () => {
     gateway.addApi({ request_host: 'test', upstream_url: url })
   }
 
-  /** The status, or `cut` when the body broke off. */
+  /** The status, or `cut` when the body was truncated. */
   const outcome = () =>
     ask(gateway.port, '/').then(
       ({ status }) => status,
@@ -140,7 +140,7 @@ describe('failing upstream', () => {
     const turns = 960
     let sent = 0
     act = (socket) => {
-      // Each way, and a whole answer in between: so that there is a connection that may be used again.
+      // Each kind of failure alternates with a complete response, so that there is a reusable connection.
       const way = sent++ % 2 === 0 ? undefined : ways[(sent >> 1) % ways.length]
       if (way) way(socket)
       else socket.write(whole)
@@ -155,7 +155,7 @@ describe('failing upstream', () => {
     await eventually(() => expect(counters().get('upstreamInUse')).equal(0))
     expect(counters().get('requests')).equal(turns + 1)
     expect(requests).within(turns, 2 * turns)
-    // What is open is kept for the next requests.
+    // Open connections are kept for the next requests.
     gateway.outbound.stop()
     await until(() => counters().get('upstreamOpen') === 0 && sockets.size === 0)
     await until(() => process.getActiveResourcesInfo().length <= open + 2)

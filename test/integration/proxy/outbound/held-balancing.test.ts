@@ -1,5 +1,5 @@
 // Requests that wait while a deployment changes their service or removes its upstream. DNS knows the name of
-// each upstream, and leads to a server that never was a target.
+// each upstream, and resolves it to a server that never was a target.
 import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
@@ -112,7 +112,7 @@ describe('a request that waits during a deployment', () => {
     return Object.entries(servers).flatMap(([name, { seen }]) => seen.map(({ body }) => `${name} ${body}`))
   }
 
-  /** Each changes the configuration, and names the server that then gets the upload. */
+  /** Each changes the configuration, and specifies the server that then gets the upload. */
   const deployments: Record<string, readonly [server: string, deploy: () => void]> = {
     'its route gets another service, and its upstream is removed': [
       'old',
@@ -174,23 +174,23 @@ describe('a request that waits during a deployment', () => {
       expect(await uploadDuring(deploy)).deep.equal([200, `${server} partend`])
     })
 
-  it('is retried among the last targets', async () => {
+  it('is retried among the last known targets', async () => {
     putUpstream('v1', [await freePort(), await freePort()])
     expect(await uploadDuring(() => removeUpstream('v1'))).deep.equal([502])
     expect(new ProxyCounters(gateway.counters).get('retries')).equal(5)
   })
 
-  it('avoids a last target that was unhealthy', async () => {
+  it('avoids a last known target that was unhealthy', async () => {
     putUpstream('v1', [servers.old.port])
     monitor.find('v1')?.setHealth(`127.0.0.1:${servers.old.port}`, undefined, false)
     expect(await uploadDuring(() => removeUpstream('v1'))).deep.equal([503])
   })
 
-  it('reaches no target that was removed from an upstream that stays', async () => {
+  it('reaches no target that was removed from an upstream that still exists', async () => {
     expect(await uploadDuring(() => putUpstream('v1', []))).deep.equal([503])
   })
 
-  it('reaches the last targets of an upstream that a plugin has chosen', async () => {
+  it('reaches the last known targets of an upstream that a plugin has chosen', async () => {
     putUpstream('canary', [servers.next.port])
     choose({ host: 'canary' })
     expect(await uploadDuring(() => removeUpstream('canary'))).deep.equal([200, 'next partend'])
@@ -212,7 +212,7 @@ describe('a request that waits during a deployment', () => {
     return [(await answer).status, ...received()]
   }
 
-  it('starts over if a plugin and the upstream that it has chosen are removed', async () => {
+  it('restarts if a plugin and the upstream that it has chosen are removed', async () => {
     putUpstream('canary', [servers.next.port])
     const plugin = choose({ host: 'canary' })
     const outcome = await waitInPluginDuring(() => {
@@ -222,7 +222,7 @@ describe('a request that waits during a deployment', () => {
     expect(outcome).deep.equal([200, 'old '])
   })
 
-  it('starts over if an upstream that Lua has chosen is removed', async () => {
+  it('restarts if an upstream that Lua has chosen is removed', async () => {
     putUpstream('canary', [servers.next.port])
     const config = await routeModel.complete('pre-function', {
       access: ['kong.service.set_upstream("canary")'],

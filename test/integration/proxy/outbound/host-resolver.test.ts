@@ -1,4 +1,4 @@
-// Names of upstreams, asked of a real name server on UDP.
+// Resolves the names of upstreams with a real name server over UDP.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
@@ -46,7 +46,7 @@ describe('host resolver', () => {
     return new HostResolver({ clock, servers: [dns.address], timeoutMs, ...files, ...options })
   }
 
-  /** Each goes with one about IPv6. */
+  /** Returns the IPv4 queries. Each is accompanied by an IPv6 query. */
   const questions = () => dns.asked.filter((question) => question.startsWith('A '))
   const addresses = async (name: string) => (await names.resolve(name)).map(({ address }) => address)
   const codeFor = (name: string) => names.resolve(name).catch((error: NodeJS.ErrnoException) => error.code)
@@ -81,7 +81,7 @@ describe('host resolver', () => {
     ])
   })
 
-  it('tells whether a name accepts connections', async () => {
+  it('reports whether a name accepts connections', async () => {
     dns.names.set('web.test', { addresses: ['127.0.0.1'], ttlSeconds: 60 })
     const server = createServer().listen(await freePort(), '127.0.0.1')
     await nextEvent(server, 'listening')
@@ -202,7 +202,7 @@ describe('host resolver', () => {
       const { length } = dns.asked
       expect(await addresses('a.test')).deep.equal(['10.0.0.1'])
       expect(dns.asked).length(length)
-      // Asked again after a while, and meanwhile the old answer is there at once.
+      // The name is queried again after a while. Meanwhile, the old result is returned immediately.
       clock.advance(5001)
       dns.names.set('a.test', { addresses: ['10.0.0.2'], ttlSeconds: 60 })
       expect(await addresses('a.test')).deep.equal(['10.0.0.1'])
@@ -229,7 +229,7 @@ describe('host resolver', () => {
     expect(names.counters.get('dnsStale')).equal(2)
   })
 
-  it('takes the times to live from its options', async () => {
+  it('takes the TTLs from its options', async () => {
     names = namesOn(clock, 5000, { validMs: 2000, staleMs: 3000, errorMs: 4000, notFoundMs: 30_000 })
     const later = async (ms: number, answer?: string) => {
       if (answer) dns.names.set('a.test', { addresses: [answer], ttlSeconds: 600 })
@@ -245,7 +245,7 @@ describe('host resolver', () => {
     expect([names.counters.get('dnsFailed'), names.counters.get('dnsStale')]).deep.equal([2, 1])
   })
 
-  it('asks each second for a name that has gone before its expiry, as that of a restarting container does', async () => {
+  it('queries once a second for a name that has disappeared before its TTL, as that of a restarting container does', async () => {
     const record = { addresses: ['10.0.0.1'], ttlSeconds: 600 }
     dns.names.set('a.test', record)
     await addresses('a.test')
@@ -259,7 +259,7 @@ describe('host resolver', () => {
     expect(await addresses('a.test')).deep.equal(['10.0.0.1'])
   })
 
-  it('asks again after `expireAll`, and keeps the known address if the name server fails', async () => {
+  it('queries again after `expireAll`, and keeps the known address if the name server fails', async () => {
     for (const address of ['10.0.0.1', '10.0.0.2']) {
       dns.names.set('a.test', { addresses: [address], ttlSeconds: 600 })
       expect(await addresses('a.test')).deep.equal([address])
@@ -280,7 +280,7 @@ describe('host resolver', () => {
     ['server failure', 'ESERVFAIL'],
     ['refused', 'EREFUSED'],
   ] as const)
-    it(`asks the next name server only after an error of the first (${failure})`, async () => {
+    it(`queries the next name server only after an error of the first (${failure})`, async () => {
       await using releases = new AsyncDisposableStack()
       const second = releases.adopt(await new DnsServer().start(), (server) => server.stop())
       names = namesOn(clock, 5000, { servers: [dns.address, second.address] })
@@ -294,7 +294,7 @@ describe('host resolver', () => {
       expect(codes).to.deep.equal(['ENOTFOUND', 'ENOTFOUND', code])
     })
 
-  it('drops known addresses when the DNS server says that the name does not exist', async () => {
+  it('drops known addresses when the DNS server reports that the name does not exist', async () => {
     dns.names.set('a.test', { addresses: ['10.0.0.1'], ttlSeconds: 1 })
     await addresses('a.test')
     dns.names.delete('a.test')
@@ -320,7 +320,7 @@ describe('host resolver', () => {
       dns.names.set('api.example.test', { addresses: ['10.0.0.1'], ttlSeconds: 60 })
       await writeFile(join(dir, 'resolv.conf'), 'search ns.test corp.test\noptions ndots:5')
       expect(await addresses('api.example.test')).deep.equal(['10.0.0.1'])
-      // It may exist in the domain that can't be asked, so nothing says that it does not.
+      // The name may exist in the unreachable domain, so it does not count as nonexistent.
       dns.names.set('other.test.corp.test', failure)
       expect(await codeFor('other.test')).not.equal('ENOTFOUND')
     })
@@ -341,7 +341,9 @@ describe('host resolver', () => {
       for (const server of servers) server.close()
     })
 
-    /** An upstream on one address of this machine that says which, and closes each connection. */
+    /**
+     * An upstream on one address of this machine that responds with that address, and closes each connection.
+     */
     async function serve(address: string, port = 0): Promise<number> {
       const server = http.createServer((_request, response) => {
         response.writeHead(200, { Connection: 'close' }).end(address)
@@ -393,7 +395,7 @@ describe('host resolver', () => {
   })
 })
 
-/** Linux has all of 127.0.0.0/8, others have what they were given. */
+/** Linux has all of 127.0.0.0/8. Other systems have only their configured addresses. */
 async function hasAddress(host: string): Promise<boolean> {
   const isOwn = await canBind({ host, port: await freePort() })
   if (!isOwn) console.warn(`      ${host} is no address of this machine: not tried`)

@@ -23,7 +23,7 @@ forRoutesAndApis('HTTPS upstreams', (model) => {
   const trusting = { tlsContext: new UpstreamTlsContext({ authorities: certificate, verify: true }) }
   let gateway: TestGateway
   let server: https.Server
-  /** What each request's connection was told by SNI, and the connections themselves. */
+  /** The SNI name of each request's connection, and the connections themselves. */
   let names: unknown[]
   let sockets: Set<unknown>
 
@@ -70,7 +70,7 @@ forRoutesAndApis('HTTPS upstreams', (model) => {
     expect(String(fields.error)).match(/the upstream failed: self-signed certificate/)
   })
 
-  it("sends the upstream's name by SNI, and trusts configured authorities", async () => {
+  it("sends the upstream's name by SNI, and trusts configured CAs", async () => {
     await restart({ outbound: trusting })
     forward(`https://localhost:${port()}`)
     expect((await ask(gateway.port, '/')).status).equal(200)
@@ -79,7 +79,7 @@ forRoutesAndApis('HTTPS upstreams', (model) => {
     expect(names, 'without the dot of a complete name').deep.equal(['localhost', 'localhost'])
   })
 
-  it("trusts only the system's and the configured authorities @slow", async () => {
+  it("trusts only the system's and the configured CAs @slow", async () => {
     const dir = await mkdtemp(join(tmpdir(), 'troop-trust-'))
     const systems = join(dir, 'system.pem')
     const own = newPair()
@@ -103,7 +103,7 @@ forRoutesAndApis('HTTPS upstreams', (model) => {
     await restart({ outbound: { tlsContext: new UpstreamTlsContext({ verify: false }) } })
     forward(`https://127.0.0.1:${port()}`)
     expect((await ask(gateway.port, '/')).status).equal(200)
-    // An address is no name.
+    // An IP address does not match a name in the certificate.
     expect(names).deep.equal([false])
   })
 
@@ -143,7 +143,10 @@ function newPair(): KeyPair {
   return makeSelfSigned({ validFrom: 0, validTo: Date.now() + 1e9, serial: systemRandom.hex(16) })
 }
 
-/** What a process whose system trusts the file `systems` makes of connections to these ports. */
+/**
+ * Returns the results of connecting to these ports from a process whose system trust store is the file
+ * `systems`.
+ */
 async function connectElsewhere(systems: string, authorities: string, ports: number[]): Promise<string[]> {
   const script = `
     import tls from 'node:tls'

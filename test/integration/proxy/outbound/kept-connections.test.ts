@@ -1,5 +1,5 @@
-// Which kept connection a request gets that can't be sent again, on real sockets and a clock that stands
-// still.
+// Tests which keep-alive connection a request gets if it cannot be retried, on real sockets and with a frozen
+// clock.
 
 import http from 'node:http'
 import net, { type AddressInfo, type Socket } from 'node:net'
@@ -15,11 +15,11 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { createOutbound } from '../../../support/proxy/outbound.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
-describe('kept upstream connections', () => {
+describe('keep-alive upstream connections', () => {
   let server: http.Server
   let sockets: Socket[]
   let keepAlive: string | undefined
-  /** Responses wait for it. */
+  /** Responses are delayed until this resolves. */
   let answering: Promise<void> | undefined
   let clock: ManualClock
   let counters: ProxyCounters
@@ -36,7 +36,7 @@ describe('kept upstream connections', () => {
       if (keepAlive) response.setHeader('Keep-Alive', keepAlive)
       response.end()
     })
-    // Only the gateway is to close connections.
+    // Only the gateway should close connections.
     server.keepAliveTimeout = 0
     server.on('connection', (socket) => sockets.push(socket))
     await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
@@ -68,7 +68,7 @@ describe('kept upstream connections', () => {
     })
   }
 
-  it('sends a POST on a kept connection only after an idle time that the upstream has allowed before', async () => {
+  it('sends a POST on a keep-alive connection only after an idle time that the upstream has allowed before', async () => {
     expect(await send('POST')).equal(1)
     expect(await send('POST')).equal(1)
     clock.advance(501)
@@ -82,7 +82,7 @@ describe('kept upstream connections', () => {
     expect(await send('POST')).equal(3)
   })
 
-  it('sends no POST on a kept connection after an idle time at which the upstream has closed one', async () => {
+  it('sends no POST on a keep-alive connection after an idle time at which the upstream has closed one', async () => {
     await send('POST')
     clock.advance(20_000)
     for (const socket of sockets) socket.end()
@@ -96,7 +96,7 @@ describe('kept upstream connections', () => {
     expect(await send('POST')).equal(4)
   })
 
-  it('sends a POST on a kept connection within the time of the Keep-Alive header', async () => {
+  it('sends a POST on a keep-alive connection within the time of the Keep-Alive header', async () => {
     keepAlive = 'max=100, timeout=5'
     await send('POST')
     clock.advance(3900)
@@ -128,14 +128,14 @@ describe('kept upstream connections', () => {
     expect(await send('GET')).equal(2)
   })
 
-  it('repeats any request on a new connection if the kept one closes before anything was sent', async () => {
+  it('retries any request on a new connection if the keep-alive connection closes before anything was sent', async () => {
     await send('POST')
     const other = net.connect((server.address() as AddressInfo).port, '127.0.0.1')
     await nextEvent(other, 'connect')
     await eventually(() => expect(sockets.length).equal(2))
     const reply = new Promise<number>((resolve) => other.once('data', () => resolve(send('POST'))))
-    // Both arrive in one turn of the event loop, the end after the request has its connection and before it
-    // is written.
+    // Both events arrive in one event loop iteration. The close comes after the request has got its
+    // connection, and before it is written.
     sockets[1]?.write('x')
     sockets[0]?.destroy()
     expect(await reply).equal(3)
@@ -143,7 +143,7 @@ describe('kept upstream connections', () => {
   })
 
   for (const state of ['idle', 'in use']) {
-    it(`closes a kept connection ${state} when the upstream's name has other addresses`, async () => {
+    it(`closes a keep-alive connection ${state} when the upstream's name has other addresses`, async () => {
       let address = '127.0.0.1'
       const resolver = new HostResolver({ clock })
       resolver.resolve = async () => [{ address, family: 4 }]

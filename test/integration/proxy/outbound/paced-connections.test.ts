@@ -28,7 +28,7 @@ async function startBacklog(
   upstream.answer = (_request, response) => void running.push(response)
   for (let i = 0; i < services; i++) route.forward(gateway, { path: `/${i}/`, url: upstream.url })
 
-  // The budget has just become full, so all requests are admitted, but only eight connections open.
+  // The memory budget has just become full, so all requests are admitted, but only eight connections open.
   memory.enter('high')
   const statuses: number[] = []
   const asked = Array.from({ length: requests }, async (_, i) =>
@@ -54,7 +54,7 @@ forEachProtocol('a backlog of requests under severe memory pressure', (way) => {
     expect(statuses.filter((status) => status === 200).length).to.be.at.least(8)
   })
 
-  it('gets connections once the pressure is over, even if no running request ends', async () => {
+  it('gets connections once the memory pressure is over, even if no running request ends', async () => {
     await using releases = new AsyncDisposableStack()
     const { clock, memory, running, statuses, asked } = await startBacklog(way, releases)
     for (let ms = 0; ms < 1000; ms += sweepMs) clock.advance(sweepMs)

@@ -1,4 +1,4 @@
-// Probes of each type, against real servers.
+// Active health checks of each type, against real servers.
 
 import { once } from 'node:events'
 import http2 from 'node:http2'
@@ -14,7 +14,7 @@ import { freePort } from '../../../support/network/free-port.ts'
 import { upstreamRow } from '../../../support/proxy/balanced.ts'
 import { GrpcServer, tlsCredentials } from '../../../support/proxy/grpc-server.ts'
 
-describe('a probe', () => {
+describe('a health check probe', () => {
   let servers: Server[]
 
   beforeEach(() => {
@@ -68,7 +68,7 @@ describe('a probe', () => {
     })
   }
 
-  it('judges the status of a response', async () => {
+  it('evaluates the status of a response', async () => {
     expect(await check(await httpServer('HTTP/1.1 200 OK\r\n\r\n'))).to.equal('success')
     expect(await check(await httpServer('HTTP/1.0 500 Oh\r\n\r\n'))).to.equal('http')
     expect(await check(await httpServer('HTTP/1.1 302 Found\r\n\r\n'))).to.equal(undefined)
@@ -77,7 +77,7 @@ describe('a probe', () => {
     expect(await check(await httpServer('220 mail ready\r\n'))).to.equal('http')
   })
 
-  it('sends the configured path and headers, and nothing else that a value contains', async () => {
+  it('sends the configured path and headers, and no further lines that a value tries to inject', async () => {
     const received: string[] = []
     const headers = { 'X-Probe': ['a', 'b\r\nX-Other: c'] }
     await check(await httpServer('HTTP/1.1 200 OK\r\n\r\n', received), { http_path: '/up?x', headers })
@@ -86,7 +86,7 @@ describe('a probe', () => {
     ])
   })
 
-  it('names one host: that of its headers, else that of requests, else the target', async () => {
+  it('sends one Host header: from its configured headers, else the one that requests use, else the target', async () => {
     const received: string[] = []
     const port = await httpServer('HTTP/1.1 200 OK\r\n\r\n', received)
     await run(port, { headers: { host: ['own.test'] } }, {}, { host_header: 'shop.test' })
@@ -99,7 +99,7 @@ describe('a probe', () => {
     ])
   })
 
-  it('names the host of requests in TLS and to gRPC servers, which also get its headers', async () => {
+  it("sends the requests' host in the TLS handshake and to gRPC servers, which also get its headers", async () => {
     const server = http2.createSecureServer({ cert: certificate, key: certificateKey })
     const seen: unknown[] = []
     server.on('secureConnection', ({ servername }) => seen.push(servername))
@@ -113,7 +113,7 @@ describe('a probe', () => {
     expect(seen).to.deep.equal(['localhost', 'https', 'localhost:8443', 'key'])
   })
 
-  it('says why it has failed', async () => {
+  it('reports why it has failed', async () => {
     const untrusted = await serve(tls.createServer({ cert: certificate, key: certificateKey }))
     const closed = await freePort()
     const outcomes = [
@@ -130,7 +130,7 @@ describe('a probe', () => {
     ])
   })
 
-  it('tells refused connections, silence and closed connections apart', async () => {
+  it('distinguishes refused connections, timeouts and closed connections', async () => {
     expect(await check(await freePort())).to.equal('tcp')
     expect(await check(await httpServer(undefined))).to.equal('timeout')
     expect(await check(await httpServer(''))).to.equal('tcp')
@@ -141,7 +141,7 @@ describe('a probe', () => {
     expect(await check(await freePort(), { type: 'tcp' })).to.equal('tcp')
   })
 
-  it('of type https verifies the certificate, unless it is told not to', async () => {
+  it('of type https verifies the certificate, unless verification is off', async () => {
     const server = tls.createServer({ cert: certificate, key: certificateKey }, (socket) =>
       respond(socket, 'HTTP/1.1 200 OK\r\n\r\n'),
     )
@@ -158,7 +158,7 @@ describe('a probe', () => {
     expect(await check(port, unverified, { host: 'other.test', tls: () => ({}) })).to.equal('success')
   })
 
-  it('of type grpc asks for the health of the server @slow', async () => {
+  it("of type grpc calls the server's health service @slow", async () => {
     for (const type of ['grpc', 'grpcs']) {
       const credentials = type === 'grpcs' ? tlsCredentials() : undefined
       const server = await new GrpcServer().start(credentials)

@@ -26,7 +26,7 @@ type OnRequest = (socket: Socket, count: number) => void
 
 /** Reads each request to its end, then leaves the response to a function. */
 class ScriptedServer {
-  /** Bodies. */
+  /** The bodies of the received requests. */
   readonly requests: string[] = []
   readonly #server: Server
 
@@ -126,14 +126,14 @@ describe('attempts to reach a service', () => {
     }
   })
 
-  it('tries once more than `retries` if a kept connection closes', async () => {
+  it('tries once more than `retries` if a keep-alive connection closes', async () => {
     const server = await serve((socket, count) => (count === 2 ? socket.destroy() : socket.write(fine)))
     addService({ port: server.port, retries: 0 })
     expect([await statusOf(), await statusOf()]).deep.equal([200, 200])
     expect(server.requests).length(3)
   })
 
-  it('counts an invalid response on a kept connection against `retries`, if it causes a retry', async () => {
+  it('counts an invalid response on a keep-alive connection against `retries`, if it causes a retry', async () => {
     await gateway.stop()
     gateway = await new TestGateway({ outbound: { retryRules: retryRules(['invalid_header']) } }).start()
     const invalid = 'HTTP/1.1 200 OK\r\nbad name: x\r\n\r\n'
@@ -183,7 +183,7 @@ describe('attempts to reach a service', () => {
     expect(gateway.lines[0]).deep.include({ sentence: 'an upstream fails' })
   })
 
-  it('records the status of a response that breaks off', async () => {
+  it('records the status of a response that is aborted', async () => {
     const { port } = await serve((socket) =>
       socket.end('HTTP/1.1 201 Created\r\nContent-Length: 9\r\n\r\nhalf'),
     )
@@ -252,7 +252,7 @@ describe('attempts to reach a service', () => {
     expect(server.calls).length(2)
     client.close()
   })
-  it('ends a gRPC call after the connect time-out of its service @slow', async () => {
+  it('fails a gRPC call after the connect time-out of its service @slow', async () => {
     const deaf = await deafServer()
     servers.push(deaf)
     addService({ protocol: 'grpc', port: deaf.port, connect_timeout: 100, retries: 1 })

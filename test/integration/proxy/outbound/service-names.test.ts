@@ -1,5 +1,5 @@
 // Requests to a service whose name changes its addresses, with a real name server and servers on 127.0.0.x.
-// The clock stands still.
+// The clock is frozen.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
@@ -85,8 +85,8 @@ describe('names of services', () => {
   const lookups = () => dns.asked.filter((question) => question === 'A api.test').length
 
   /**
-   * Resolves with the address that has responded, or the reason of the failure. Without `retries`, it goes to
-   * an API.
+   * Resolves with the address that has responded, or the reason of the failure. Without `retries`, the
+   * request goes to an API.
    */
   function send(retries?: number): Promise<string> {
     const { promise, resolve } = Promise.withResolvers<string>()
@@ -163,7 +163,7 @@ describe('names of services', () => {
         expect(counters.get('dnsStale')).above(1)
       })
 
-      it('asks again after a refused connection, and retries at the new address', async () => {
+      it('resolves the name again after a refused connection, and retries at the new address', async () => {
         await serve(two)
         name([one], 600)
         await resolver.resolve('api.test')
@@ -171,7 +171,7 @@ describe('names of services', () => {
         expect(await send(1)).equal(two)
       })
 
-      it('asks again at most once a second, and repeats the request of an API only then', async () => {
+      it("resolves the name again at most once a second, and retries an API's request only then", async () => {
         await serve(two)
         name([one], 600)
         expect(await tally(5)).deep.equal({ refused: 5 })
@@ -192,7 +192,7 @@ describe('names of services', () => {
         expect(await tally(9)).deep.equal({ [one]: 3, [two]: 3, [three]: 3 })
       })
 
-      it('loses no request to dead addresses, and tries them once in a while only', async () => {
+      it('loses no request to dead addresses, and tries them only occasionally', async () => {
         await serve(one)
         name([one, two, '::1'], 600)
         expect(await tally(20)).deep.equal({ [one]: 20 })
@@ -202,7 +202,7 @@ describe('names of services', () => {
         await retryUntil(send, (address) => address === two, { pause: async () => clock.advance(100) })
       })
 
-      it('leaves an address that drops packets once the name has another, without using up a retry @slow', async () => {
+      it('abandons an address that drops packets once the name has another, without using up a retry @slow', async () => {
         const deaf = await deafServer(three)
         try {
           port = deaf.port
@@ -225,7 +225,7 @@ describe('names of services', () => {
         }
       })
 
-      it('leaves an address that drops packets for one that accepts, without using up a retry @slow', async () => {
+      it('abandons an address that drops packets for one that accepts, without using up a retry @slow', async () => {
         const deaf = await deafServer(three)
         try {
           port = deaf.port
@@ -252,7 +252,7 @@ describe('names of services', () => {
         expect(lookups()).equal(1)
       })
 
-      it('replaces a connection after its greatest number of requests', async () => {
+      it('replaces a connection after its maximum number of requests', async () => {
         start({ requestsMax: 3 })
         await serve(one)
         name([one], 600)
@@ -297,7 +297,7 @@ describe('names of services', () => {
     expect([await tally(10), dropped]).deep.equal([{ [one]: 10 }, 1])
   })
 
-  describe('with a budget for retries', () => {
+  describe('with a retry budget', () => {
     let hanging: number
 
     /**
@@ -330,7 +330,7 @@ describe('names of services', () => {
       expect(await deniedOfBurst()).equal(0)
     })
 
-    it('bounds the retries if all addresses hang', async () => {
+    it('limits the retries if all addresses hang', async () => {
       for (const address of [one, two]) await hang(address)
       expect(await deniedOfBurst()).equal(30)
     })

@@ -1,5 +1,5 @@
-// What a service asks of TLS (Kong 3's `tls_verify`, `ca_certificates`, `client_certificate`), on real
-// sockets.
+// Tests the TLS settings of a service (Kong 3's `tls_verify`, `ca_certificates`, `client_certificate`), on
+// real sockets.
 
 import { once } from 'node:events'
 import https from 'node:https'
@@ -85,13 +85,13 @@ describe('TLS of services', () => {
     return promise
   }
 
-  it('verifies certificates unless the service says otherwise', async () => {
+  it('verifies certificates unless the service turns that off', async () => {
     expect(await ask({})).match(/^tls: /)
     expect(await ask({ verifiesTls: false })).equal('nobody')
     expect(await ask({ verifiesTls: true })).match(/^tls: /)
   })
 
-  it('trusts the authorities of the service, up to its depth', async () => {
+  it("trusts the service's CAs, up to its verification depth", async () => {
     const authorities = [certificate, rootCertificate]
     expect(await ask({ authorities })).equal('nobody')
     expect(await ask({ authorities, verifyDepth: 1 })).equal('nobody')
@@ -99,7 +99,7 @@ describe('TLS of services', () => {
     expect(await ask({ authorities: [certificate] })).match(/^tls: /)
   })
 
-  it('presents the certificate of the service, on connections of its own', async () => {
+  it('presents the certificate of the service, on separate connections', async () => {
     const clientCertificate = { certificate, key: certificateKey }
     const other = { certificate: chain, key: chainKey }
     const unusable = { certificate, key: 'none' }

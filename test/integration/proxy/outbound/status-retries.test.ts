@@ -41,7 +41,7 @@ describe('retries after a status', function () {
       resolver,
       balancing: new Balancing({ end: monitor.connect(1), worker: 1, random: systemRandom, clock }),
       retryRules: retryRules(['error', 'timeout', 'http_404', 'http_429', 'http_503']),
-      // The budget's clock stands still, so the counts do not depend on the machine's speed.
+      // The budget's clock is frozen, so the counts do not depend on the machine's speed.
       retryBudget: new RetryBudget(retryBudgetBuffer(), new ManualClock()),
     }
     gateway = await new TestGateway({ outbound }).start()
@@ -115,7 +115,7 @@ describe('retries after a status', function () {
         expect(attempts).deep.equal([1000, 1000, 1000])
       })
 
-      it('adds at most a fifth to the attempts if all targets fail', async () => {
+      it('makes at most 20% more attempts than requests if all targets fail', async () => {
         await serveTargets([503, 503, 503])
         expect(await get(1000, clients)).deep.equal({ 503: 1000 })
         expect(totalAttempts()).within(1150, 1200)
@@ -136,7 +136,7 @@ describe('retries after a status', function () {
       expect([await get(20, 20), totalAttempts()]).deep.equal([{ 503: 20 }, 30])
     })
 
-  it('releases a waiting response once its client has left', async () => {
+  it('releases a waiting response once its client has disconnected', async () => {
     const closed = Promise.withResolvers<void>()
     let open = 0
     // The retries never end, so the requests beyond the budget keep waiting.
@@ -156,7 +156,7 @@ describe('retries after a status', function () {
     expect(totalAttempts()).equal(25)
   })
 
-  it('does not return to an address after its 429 if the other one refuses', async () => {
+  it('does not return to an address after its 429 if the other one refuses connections', async () => {
     const addresses = await serve('orders.test', [429])
     dns.names.set('orders.test', { addresses: [...addresses, '127.0.0.2'], ttlSeconds: 60 })
     expect([await get(1), attempts]).deep.equal([{ 502: 1 }, [1]])
@@ -207,7 +207,7 @@ describe('retries after a status', function () {
       await serveTargets(Array(count).fill(503), { healthchecks })
       await get(1)
       expect(totalAttempts()).equal(6)
-      // The second request takes each target out, so the third reaches none.
+      // The second request makes each target unhealthy, so the third reaches none.
       await get(2)
       expect(totalAttempts()).equal(6 + count)
     })

@@ -1,4 +1,4 @@
-// When a request is sent twice, and how long an upstream may take for what.
+// Tests when a request is sent twice, and the upstream timeouts.
 
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { expect } from 'chai'
@@ -31,13 +31,16 @@ forRoutesAndApis('upstream connections', (model) => {
   const forward = (url: string) => model.forward(gateway, { host: 'test', url })
   const failure = () => gateway.lines[0]?.fields.error as UpstreamFailed
 
-  describe('request on a kept connection that closes before the response', () => {
-    /** Answers the first request on a connection, and ends it in place of the next answer. */
+  describe('request on a keep-alive connection that closes before the response', () => {
+    /**
+     * Responds to the first request on a connection, and closes the connection instead of responding to the
+     * next.
+     */
     class Fickle {
       readonly requests: string[] = []
       readonly #server = net.createServer((socket) => this.#serve(socket))
       end: (socket: Socket) => void = (socket) => socket.destroy()
-      /** Whether it ends new connections too. */
+      /** True if it closes new connections too. */
       isDown = false
 
       async start(): Promise<string> {
@@ -78,13 +81,13 @@ forRoutesAndApis('upstream connections', (model) => {
       (await ask(gateway.port, '/', { method, body })).status
 
     for (const method of ['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE']) {
-      it(`repeats a ${method} on a new connection if the kept one resets`, async () => {
+      it(`retries a ${method} on a new connection if the keep-alive connection resets`, async () => {
         expect(await status(method)).equal(200)
         expect(fickle.requests).deep.equal(['GET', method, method])
       })
     }
 
-    it('repeats a request if the upstream closes the kept connection without a reset', async () => {
+    it('repeats a request if the upstream closes the keep-alive connection without a reset', async () => {
       fickle.end = (socket) => socket.end()
       expect(await status('GET')).equal(200)
       expect(fickle.requests).deep.equal(['GET', 'GET', 'GET'])
@@ -148,7 +151,7 @@ forRoutesAndApis('upstream connections', (model) => {
     await eventually(() => expect(now()).equal('0,0,1,1,1'))
   })
 
-  describe('kept upstream connection', () => {
+  describe('keep-alive upstream connection', () => {
     let upstream: Upstream
 
     beforeEach(async () => {
@@ -182,7 +185,7 @@ forRoutesAndApis('upstream connections', (model) => {
       expect(upstream.connections).equal(1)
     })
 
-    it('closes an idle connection to make room for an upgrade request', async () => {
+    it('closes an idle connection to free a slot for an upgrade request', async () => {
       await gateway.stop()
       gateway = await new TestGateway({ outbound: { socketsMax: 1 } }).start()
       forward(upstream.url)

@@ -31,13 +31,13 @@ describe('trailers of a response that a plugin changes', () => {
     yield* body
   }
 
-  it('pass, except for those that describe the former body', async () => {
+  it('pass, except for those that describe the previous body', async () => {
     const rest = { 'x-rows': '3' }
     expect(await trailersAfter((response) => response.pipeBody(same))).deep.equal(rest)
     expect(await trailersAfter((response) => response.changeBody(() => Buffer.from('a')))).deep.equal(rest)
   })
 
-  it('are dropped if the plugin says so', async () => {
+  it('are dropped if the plugin requests that', async () => {
     const drop = (response: PluginResponse) => response.pipeBody(same, { dropsTrailers: true })
     expect(await trailersAfter(drop)).equal(undefined)
   })

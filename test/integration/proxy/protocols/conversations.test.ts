@@ -1,4 +1,5 @@
-// The route decides whether a request with a body is an upload, which has a minimum rate, or a conversation.
+// The route decides whether a request with a body is an upload, which has a minimum rate, or a conversation
+// (a long-lived stream that may stay quiet).
 import type { ClientHttp2Session } from 'node:http2'
 import { status } from '@grpc/grpc-js'
 import { expect } from 'chai'
@@ -11,7 +12,7 @@ import { api, route } from '../../../support/proxy/models.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent } from '../../../support/wait.ts'
 
-describe('conversations', () => {
+describe('long-lived request streams', () => {
   let upstream: Upstream
   let gateway: TestGateway
   let session: ClientHttp2Session
@@ -35,7 +36,7 @@ describe('conversations', () => {
     return stream
   }
 
-  /** Resolves when two uploads that began later were cut, one after the other. */
+  /** Resolves when two uploads that began later were aborted, one after the other. */
   async function outlastUploads(): Promise<void> {
     for (let i = 0; i < 2; i++) expect(await readHttp2Response(begin('uploads'))).include({ status: 408 })
   }
@@ -64,7 +65,7 @@ describe('conversations', () => {
       }
     })
 
-  it('cuts a slow upload that calls itself gRPC on an ordinary route', async () => {
+  it('aborts a slow upload that claims to be gRPC on an ordinary route', async () => {
     await readHttp2Response(begin('uploads', { 'content-type': 'application/grpc' }))
     expect(new ProxyCounters(gateway.counters).rejections).include({ 'slow-upload': 1 })
   })
@@ -84,7 +85,7 @@ describe('conversations', () => {
     socket.destroy()
   })
 
-  it('ends such a request when nothing has moved for read_timeout', async () => {
+  it('aborts a quiet request when no data has moved for read_timeout', async () => {
     addStreamingRoute(100)
     const stream = begin('test', { 'content-length': '2' })
     expect(await readHttp2Response(stream)).include({ status: 408 })

@@ -46,7 +46,7 @@ function planTransfer(seed: number, index: number) {
     isSized: random.fraction() < 0.7,
     upBytes: 1 + whole(random, pick(random, sizes)),
     downBytes: 1 + whole(random, pick(random, sizes)),
-    // node:http drops the unread part of a response that breaks off.
+    // node:http drops the unread part of a response that is aborted.
     clientStall: fault === 'service breaks off' ? 0 : pick(random, [0, 0, 300]),
     serviceStall: pick(random, [0, 0, 300]),
   }
@@ -181,7 +181,7 @@ describe('distinct data on many connections at once', () => {
         : { closeAt: upBytes, close: () => socket.end() }
     const echoed = readAndCompare(socket, bytes, { stallTurns: clientStall, ...closing })
     await writePieces(socket, bytes, chanceFor(1, name))
-    // A WebSocket client waits for its answers before it closes its side.
+    // A WebSocket client waits for its replies before it closes its side.
     if (kind === 'tcp') socket.end()
     const got = await echoed
     return [
@@ -263,7 +263,7 @@ describe('distinct data on many connections at once', () => {
   })
 
   for (const seed of [7, 8])
-    it(`arrives unchanged with seed ${seed} if sockets cannot be read in place ${slowTag}`, async () => {
+    it(`arrives unchanged with seed ${seed} if sockets cannot be read into a shared buffer ${slowTag}`, async () => {
       const symbolsOf = Object.getOwnPropertySymbols
       const hidden = mock.method(Object, 'getOwnPropertySymbols', (value: object) =>
         symbolsOf(value).filter(({ description }) => description !== 'kBufferCb'),

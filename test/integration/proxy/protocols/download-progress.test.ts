@@ -1,4 +1,4 @@
-// The progress that keeps the HTTP/1.1 connection of a slow reader open. The tests tell the time.
+// The progress that keeps the HTTP/1.1 connection of a slow reader open. The tests control the clock.
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { acceptedBytes } from '../../../../src/base/node-internals/accepted-bytes.ts'
@@ -8,7 +8,7 @@ import { defaultLimits } from '../../../../src/proxy/inbound/limits.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent } from '../../../support/wait.ts'
 
-describe('a client that is behind with a large write', () => {
+describe('a client that is slow to read a large write', () => {
   const noLimit = { admit: () => {} } as unknown as ConnectionLimit
   let client: Socket
   let socket: Socket
@@ -31,7 +31,7 @@ describe('a client that is behind with a large write', () => {
     client.destroy()
   })
 
-  it('stays while it reads parts of the write, and no longer', async () => {
+  it('stays connected only while it keeps reading parts of the write', async () => {
     socket.write(Buffer.alloc(100_000_000))
     sweepAfter(0)
     const before = acceptedBytes(socket)
@@ -40,7 +40,7 @@ describe('a client that is behind with a large write', () => {
     expect([sweepAfter(1), sweepAfter(2)]).deep.equal([undefined, 'slow-download'])
   })
 
-  it('gains no time by sending an invalid request ahead of its turn', () => {
+  it('gains no time by pipelining an invalid request', () => {
     connection.reply = {} as ClientReply
     connection.rejection = 'syntax'
     socket.cork()
@@ -51,7 +51,7 @@ describe('a client that is behind with a large write', () => {
   for (const isUpgraded of [true, false])
     it(isUpgraded ? 'stays while it sends on a WebSocket' : 'gains no time by sending HTTP', async () => {
       connection.reply = { isUpgraded } as ClientReply
-      // The system takes nothing from a corked socket.
+      // The OS receives nothing from a corked socket.
       socket.cork()
       socket.write('unread')
       sweepAfter(0)

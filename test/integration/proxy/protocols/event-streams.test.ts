@@ -74,7 +74,7 @@ forEachParserPath('an event stream', (lane) => {
     }
   })
 
-  // node:http batches the writes of the other lane.
+  // node:http batches the writes of the other parser path.
   if (lane === 'fast')
     it('sends the events of one read in one write', async () => {
       const { body, response } = await openStream()
@@ -93,7 +93,7 @@ forEachParserPath('an event stream', (lane) => {
     }
   }
 
-  it('delivers all events before the service breaks off', async () => {
+  it('delivers all events before the service aborts the response', async () => {
     respond = (response) => {
       for (const event of events)
         response.write(event, () => event === events.at(-1) && response.socket?.end())
@@ -101,7 +101,7 @@ forEachParserPath('an event stream', (lane) => {
     await expectAllEventsAndNoEnd()
   })
 
-  it('delivers all bytes to a slow client without a buffer before the service breaks off', async () => {
+  it('delivers all bytes to a slow client without a buffer before the service aborts the response', async () => {
     const write = mock.method(Socket.prototype, 'write')
     const opened = Promise.withResolvers<ServerResponse>()
     respond = (response) => opened.resolve(response.setHeader('X-Accel-Buffering', 'no'))
@@ -112,7 +112,8 @@ forEachParserPath('an event stream', (lane) => {
       write.mock.calls
         .map((call) => call.this as Socket)
         .findLast(({ localPort }) => localPort === gateway.port)
-    // The system's buffers fill first. The gateway's own must keep some room, or it would stop reading.
+    // The socket buffers fill first. The gateway's own buffer must keep some free space, or it would stop
+    // reading.
     let sent = 0
     for (; !toClient()?.writableLength; sent += 20_000) {
       const before = toClient()?.bytesWritten ?? 0

@@ -1,4 +1,5 @@
-// Which requests take the fast lane, and what becomes of a connection when one does not.
+// Tests which requests Troop's own HTTP/1.1 parser (the fast path) handles, and how a connection falls back
+// to node:http.
 import { createHash } from 'node:crypto'
 import { createServer, type Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
@@ -37,10 +38,10 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
 
   const count = (name: 'fast' | 'requests') => new ProxyCounters(gateway.counters).get(name)
 
-  /** The paths that came back, one for each answer. */
+  /** The paths that were echoed, one for each response. */
   const paths = (received: string) => [...received.matchAll(/"url":"([^"]*)"/g)].map(([, path]) => path)
 
-  /** Resolves with what came back since, once there is something of it. */
+  /** Resolves with the data received since the last call, as soon as there is any. */
   async function heard(socket: Socket): Promise<string> {
     const [chunk] = (await nextEvent(socket, 'data')) as [Buffer]
     return chunk.toString('latin1')
@@ -58,7 +59,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
       socket.destroy()
     })
 
-    it(`leaves a connection to node:http from its first unusual request on (${how})`, async () => {
+    it(`hands a connection over to node:http from its first unusual request on (${how})`, async () => {
       await start()
       const socket = await (how === 'tls' ? connectTls(gateway.tlsPort) : connect(gateway.port))
       const odd = 'POST / HTTP/1.1\r\nHost: test\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n'
@@ -76,11 +77,11 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
     })
   }
 
-  it('leaves a request head that arrives in pieces to node:http, without loss', async () => {
+  it('hands a request head that arrives in pieces over to node:http, without loss', async () => {
     await start()
     const socket = await connect(gateway.port)
     socket.write(get.slice(0, 20))
-    // Long enough for it to be read alone.
+    // Long enough for this piece to arrive in a separate read.
     await fairClock.sleep(30)
     socket.write(get.slice(20))
     expect(await heard(socket)).match(/^HTTP\/1\.1 200 /)
@@ -91,7 +92,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
   it('responds to pipelined requests in order, and parses the first one itself', async () => {
     await start()
     upstream.answer = async (request, response) => {
-      // The others have come by then.
+      // The other requests have arrived by then.
       if (request.url === '/0') await fairClock.sleep(30)
       response.end(JSON.stringify({ url: request.url }))
     }
@@ -203,7 +204,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
       await logged.promise
     })
 
-    it('sends it before a drain closes the connection', async () => {
+    it('sends that data before a drain closes the connection', async () => {
       await gateway.tlsInbound.drain()
       expect(await received).match(/\r\n\r\nwhole$/)
     })
@@ -257,7 +258,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
     await heard(socket)
     const since = fairClock.monotonic()
     await nextEvent(socket.resume(), 'close')
-    // A second is what clients are given over what they are told.
+    // Clients get one second more than the announced idle time.
     expect(fairClock.monotonic() - since).greaterThan(1000)
   })
 
@@ -277,7 +278,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
     own.onRead = undefined
     client.write('as a stream')
     expect(String((await nextEvent(own, 'data'))[0])).equal('as a stream')
-    // The server still knows of it: it closes when the connection does.
+    // The server still tracks the socket, and closes when the connection does.
     const closed = nextEvent(server, 'close')
     server.close()
     client.end()

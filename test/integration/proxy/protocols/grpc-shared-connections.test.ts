@@ -76,7 +76,7 @@ forRoutesAndApis('a shared connection to a gRPC service', (model) => {
         const end = await openStream()
         for (let i = 0; i < rounds; i++) await openAndDisconnect(clients)
         expect(await end()).equal(status.OK)
-        // The service's own guard depends on the speed of the machine.
+        // The service's own flood protection depends on the speed of the machine.
         expect(new ProxyCounters(gateway.counters).get('upstreamOpened')).least(1300 / 200)
       })
   })
@@ -112,7 +112,7 @@ forRoutesAndApis('a shared connection to a gRPC service', (model) => {
 
     const callWith = async (bytes: number) => (await client.one('one', 'x', { a: 'a'.repeat(bytes) })).code
 
-    it('refuses only the call that exceeds the announced limit, and blames no upstream', async () => {
+    it('rejects only the call that exceeds the announced limit, and does not count that against the upstream', async () => {
       await startServer(12_000, { maxHeaderListSize: 12_000 })
       const end = await openStream()
       expect(await callWith(14_000)).equal(status.RESOURCE_EXHAUSTED)
@@ -123,7 +123,7 @@ forRoutesAndApis('a shared connection to a gRPC service', (model) => {
       ])
     })
 
-    it('sends a large head on a connection of its own if no limit is announced', async () => {
+    it('sends large metadata on a separate connection if no limit is announced', async () => {
       await startServer(12_000)
       const end = await openStream()
       expect([await callWith(10_000), await callWith(10_000)]).deep.equal([status.OK, status.OK])
@@ -133,7 +133,7 @@ forRoutesAndApis('a shared connection to a gRPC service', (model) => {
       expect(await end()).equal(status.OK)
     })
 
-    it('passes on trailers only if they are announced, and then on a connection of their own', async () => {
+    it('passes on trailers only if they are announced, and then on a separate connection', async () => {
       await startServer(9000)
       const end = await openStream()
       const received: unknown[] = []

@@ -91,7 +91,7 @@ forRoutesAndApis('the status of a gRPC call', (model) => {
         expect(gateway.lines[0]).include({ sentence: 'an upstream fails' })
       })
 
-      it('follows the code of any other reset, which is logged', async () => {
+      it('corresponds to the error code of any other reset, which is logged', async () => {
         await start()
         const calm = resetWith(constants.NGHTTP2_ENHANCE_YOUR_CALM)
         expect(await statusAfter(calm, hasMessage)).equal(status.RESOURCE_EXHAUSTED)
@@ -101,10 +101,10 @@ forRoutesAndApis('the status of a gRPC call', (model) => {
       })
     })
 
-  describe('that the gateway refuses', () => {
+  describe('of a call that the gateway rejects', () => {
     const call = { 'content-type': 'application/grpc' }
 
-    it('comes with the HTTP status 200 and the type of gRPC, while the log has the former status', async () => {
+    it("comes with the HTTP status 200 and gRPC's content type, while the log has the original HTTP status", async () => {
       ;(await start()).addPlugin('recorder')
       server.on('stream', () => sockets[0]?.resetAndDestroy())
       const { status, headers } = await askPlainly(call)

@@ -75,7 +75,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       })
 
     if (!model.isApi)
-      it('ends a call with NOT_FOUND if a plugin of its route answers 404', async () => {
+      it('ends a call with NOT_FOUND if a plugin of its route responds with 404', async () => {
         const route = gateway.add('routes', { paths: ['/test.Echo'] }).id as string
         const config = { status_code: 404, message: 'No such order' }
         gateway.add('plugins', { name: 'request-termination', route, enabled: true, config })
@@ -220,7 +220,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
     it('responds with 426 to HTTP/1.1 clients, and forwards other HTTP/2 requests', async () => {
       forward()
       const told = await ask(gateway.tlsPort, '/', { tls: {} })
-      // A route that is not limited to gRPC forwards the request, and the server refuses it.
+      // A route that is not limited to gRPC forwards the request, and the server rejects it.
       expect([told.status, told.body, told.headers.upgrade]).deep.equal(
         model.isApi ? [426, '{"message":"Please use HTTP2 protocol"}\n', 'HTTP/2'] : [415, '', undefined],
       )
@@ -307,11 +307,11 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
         await eventually(() => expect(server.cancelled).equal(i))
       }
       expect(await client.one('one', 'x')).include({ code: status.OK })
-      // A call that comes before the server has answered gets another.
+      // A call that arrives before the server has responded gets another connection.
       expect(count('upstreamOpened')).most(2)
     })
 
-    it('replaces a connection at its maximum age by one to the next address, while its calls continue @slow', async () => {
+    it('replaces a connection at its maximum age with a connection to the next address, while its calls continue @slow', async () => {
       const other = await new GrpcServer().start(undefined, `127.0.0.2:${server.port}`)
       let lookups = 0
       const resolver = new HostResolver({ clock: fairClock })
@@ -341,7 +341,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
     let sessions: ServerHttp2Session[]
     let bodies: string[]
 
-    /** @param refuse  told of each call, of which all has come, whether it was refused */
+    /** @param refuse  is called once a call has fully arrived, and decides whether the server refuses it */
     async function startServer(
       refuse: (stream: ServerHttp2Stream) => boolean,
       settings = {},
@@ -371,7 +371,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       http2Server.close()
     })
 
-    it('repeats a call that the server did not process, with its message', async () => {
+    it('retries a call that the server did not process, with its message', async () => {
       await startServer((stream) => {
         if (bodies.length > 1) return false
         stream.close(constants.NGHTTP2_REFUSED_STREAM)
@@ -390,7 +390,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       expect(await client.one('one', 'x')).include({ code: status.OK, message: 'x' })
     })
 
-    it('repeats a call on another connection after a GOAWAY, whatever its reason', async () => {
+    it('retries a call on another connection after a GOAWAY, whatever its reason', async () => {
       await startServer(({ session }) => {
         if (bodies.length !== 2) return false
         session?.goaway(constants.NGHTTP2_ENHANCE_YOUR_CALM, 1)
@@ -401,7 +401,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       expect(sessions).length(2)
     })
 
-    it('repeats a call whose connection closes before anything is written', async () => {
+    it('retries a call whose connection closes before anything is written', async () => {
       let calls = 0
       const sockets: Socket[] = []
       const closing = definePlugin({
@@ -409,7 +409,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
         phases: {
           async access() {
             if (++calls === 1) return undefined
-            // What is written now waits for the next turn of the event loop, which first reads that the
+            // Data that is written now waits for the next event loop iteration, which first detects that the
             // server has closed.
             await nextTurn()
             for (const socket of sockets) socket.resetAndDestroy()
@@ -426,7 +426,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       expect([sockets.length, bodies.length]).deep.equal([2, 2])
     })
 
-    it('fails a call after three refusals, or after one if its message is large', async () => {
+    it('fails a call after three refused attempts, or after one if its message is large', async () => {
       await startServer((stream) => {
         stream.close(constants.NGHTTP2_REFUSED_STREAM)
         return true

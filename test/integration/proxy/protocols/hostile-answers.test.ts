@@ -1,17 +1,17 @@
-// Upstreams that answer with what is no answer, or with more than one: the client must never take it for one,
-// and the connection must not carry another request.
+// Tests upstreams that send a malformed response, or more than one. The client must never get it as a valid
+// response, and the connection must not carry another request.
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask, exchange } from '../../../support/proxy/raw-http.ts'
-import { type HostileAnswer, hostileAnswers } from './hostile/hostile-answers.ts'
+import { type HostileResponse, hostileResponses } from './hostile/hostile-responses.ts'
 
 const fine = 'HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nfine'
 
 describe('hostile upstream responses', () => {
   let gateway: TestGateway
-  /** What an upstream says to each request, and what it does with its connection then. */
+  /** The bytes that an upstream sends for each request, and what it then does with its connection. */
   let answer: (socket: Socket, request: number) => void
   let connections: number
   let requests: number
@@ -39,7 +39,7 @@ describe('hostile upstream responses', () => {
 
   const get = 'GET / HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n'
 
-  function firstSays({ bytes, closes }: Pick<HostileAnswer, 'bytes' | 'closes'>): void {
+  function firstSays({ bytes, closes }: Pick<HostileResponse, 'bytes' | 'closes'>): void {
     answer = (socket, request) => {
       if (request > 1) socket.end(fine)
       else if (closes) socket.end(bytes, 'latin1')
@@ -47,7 +47,7 @@ describe('hostile upstream responses', () => {
     }
   }
 
-  for (const hostile of hostileAnswers) {
+  for (const hostile of hostileResponses) {
     const what = hostile.status === 'cut' ? 'cut, so that it is not taken for whole' : hostile.status
     it(`handles ${hostile.name} by ${what}, and opens another connection for the next request`, async () => {
       firstSays(hostile)

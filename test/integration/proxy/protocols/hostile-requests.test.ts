@@ -1,6 +1,6 @@
-// Each request of hostile/ over a socket of its own, to a gateway in front of an upstream that forgives
-// nothing. Some at once, each at a gateway and an upstream of its own, so that what arrived is known to be of
-// this request.
+// Sends each request of hostile/ over its own socket, to a gateway in front of a strict upstream. Several run
+// concurrently, each with its own gateway and upstream, so that whatever arrives can be attributed to one
+// request.
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
@@ -42,7 +42,7 @@ class Pair {
     await this.recorder.stop()
   }
 
-  /** What is wrong with what became of the request. */
+  /** Returns the differences between the expected and the actual outcome of the request. */
   async try(sent: HostileRequest, port: 'plain' | 'tls'): Promise<string[]> {
     const socket = await (port === 'tls' ? connectTls(this.gateway.tlsPort) : connect(this.gateway.port))
     const client = new RawClient(socket)
@@ -65,7 +65,7 @@ class Pair {
     if (/^HTTP\/1\.1 4(?!04|01)\d\d /.test(received) && !isOurPage(received, this.#model))
       faults.push(`not our page: ${received}`)
     const passed = [...request.passed, ...more]
-    // One that was broken off may have been so before anything arrived.
+    // An aborted request may have been aborted before anything arrived.
     const whole = arrived.filter((one) => one.whole)
     const wanted = passed.filter((one) => one.whole !== false)
     if (whole.length !== wanted.length) faults.push(`arrived: ${whole.map(({ line }) => line)}`)
@@ -96,7 +96,7 @@ class RawClient {
     socket.on('error', () => {})
   }
 
-  /** Bodies of these answers hold no such line. */
+  /** The bodies of these responses contain no such line. */
   get statuses(): number[] {
     return [...this.received.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) => Number(status))
   }
@@ -149,7 +149,7 @@ forEachParserPathAndModel('hostile requests', (lane, model) => {
   })
   after(() => Promise.all(pairs.map((pair) => pair.stop())))
 
-  /** All of `requests`, and the faults of each by its name. */
+  /** Sends all `requests`, and returns the problems of each by its name. */
   async function faultsOf(
     requests: readonly HostileRequest[],
     port: 'plain' | 'tls',
@@ -173,8 +173,8 @@ forEachParserPathAndModel('hostile requests', (lane, model) => {
     })
   }
 
-  it('refuses hostile requests over TLS in the same way @slow', async () => {
-    // What is said about the connection differs.
+  it('rejects hostile requests over TLS in the same way @slow', async () => {
+    // The Connection headers differ.
     const others = hostileRequests.flatMap(({ requests }) => requests)
     const some = others.filter(
       ({ statuses, passed }, i) => i % 4 === 0 && statuses[0] !== 200 && passed.length === 0,
@@ -188,7 +188,7 @@ forEachParserPathAndModel('hostile requests', (lane, model) => {
     expect(await exchange(gateway.tlsPort, 'GET / HTTP/1.1\r\nHost: test\r\n\r\n')).equal('')
   })
 
-  it('closes the connection of endless requests behind a slow one @slow', async () => {
+  it('closes the connection that pipelines endless requests behind a slow one @slow', async () => {
     const pair = pairs[0] as Pair
     const socket = await connect(pair.gateway.port)
     socket.on('error', () => {})
@@ -204,7 +204,7 @@ forEachParserPathAndModel('hostile requests', (lane, model) => {
     expect(await pair.recorder.take()).deep.equal([])
   })
 
-  it('names each hostile request uniquely within its class', () => {
+  it('has a unique name for each hostile request within its class', () => {
     for (const { title, requests } of hostileRequests)
       expect(new Set(requests.map(({ name }) => name)).size, title).equal(requests.length)
     expect(hostileRequests.reduce((sum, { requests }) => sum + requests.length, 0)).greaterThan(200)

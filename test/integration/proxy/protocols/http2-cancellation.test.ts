@@ -56,7 +56,7 @@ describe('HTTP/2 requests that were cancelled in a slow plugin', () => {
   })
 
   afterEach(async () => {
-    // Successors that still wait would begin further calls.
+    // Later requests that still wait would begin further calls.
     client.close()
     await gateway.inbound.stop()
     for (const call of slowCalls) call.resolve(undefined)
@@ -77,7 +77,7 @@ describe('HTTP/2 requests that were cancelled in a slow plugin', () => {
     ['returned', 'resolve'],
     ['failed', 'reject'],
   ] as const) {
-    it(`make a successor wait until the plugin has ${how}`, async () => {
+    it(`make a later request wait until the plugin has ${how}`, async () => {
       await deliver(request(successor))
       expect(quickCalls).equal(0)
       slowCalls[0]?.[end](undefined)
@@ -86,7 +86,7 @@ describe('HTTP/2 requests that were cancelled in a slow plugin', () => {
     })
   }
 
-  it('give their places to one successor each', async () => {
+  it('each pass their slot to one later request', async () => {
     await deliver(forStreams(3, (id) => request(id, ['x-slow', '1']), successor))
     slowCalls[0]?.resolve(undefined)
     await eventually(() => expect(slowCalls.length).above(streamsMax))
@@ -94,7 +94,7 @@ describe('HTTP/2 requests that were cancelled in a slow plugin', () => {
     expect(slowCalls).length(streamsMax + 1)
   })
 
-  it('leave the body of a waiting successor intact', async () => {
+  it('leave the body of a waiting later request intact', async () => {
     await deliver(upload(successor), frame('data', 0, successor, Buffer.from('grü')))
     await deliver(frame('data', endStream, successor, Buffer.from('ße'.repeat(50))))
     slowCalls[0]?.resolve(undefined)
@@ -102,14 +102,14 @@ describe('HTTP/2 requests that were cancelled in a slow plugin', () => {
     expect(upstream.seen[0]?.body).equal(`grü${'ße'.repeat(50)}`)
   })
 
-  it('do not hide waiting uploads from the bound for all windows', async () => {
+  it('do not hide waiting uploads from the limit on all flow control windows', async () => {
     await deliver(forStreams(streamsMax, upload, successor))
     const announced = client.frames.find(({ type, flags }) => type === types.settings && flags === 0)?.payload
     expect(announced?.readUInt16BE(0)).equal(settingIds.initialWindowSize)
     expect(announced?.readUInt32BE(2)).below((128 * 1024 * 1024) / streamsMax)
   })
 
-  it('start no successor that was cancelled while it waited', async () => {
+  it('start no later request that was cancelled while it waited', async () => {
     await deliver(request(successor))
     await deliver(reset(successor), request(successor + 2))
     slowCalls[0]?.resolve(undefined)
@@ -117,7 +117,7 @@ describe('HTTP/2 requests that were cancelled in a slow plugin', () => {
     expect(quickCalls).equal(1)
   })
 
-  it('start no successor after its connection has closed', async () => {
+  it('start no later request after its connection has closed', async () => {
     const counters = new ProxyCounters(gateway.counters)
     await deliver(request(successor))
     client.close()

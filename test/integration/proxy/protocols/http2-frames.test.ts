@@ -1,4 +1,5 @@
-// HTTP/2 frame by frame: what a well-behaved client can't say, and what takes more than it should.
+// Tests HTTP/2 frame by frame: input that a well-behaved client cannot send, and input that uses too many
+// resources.
 import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
@@ -101,14 +102,14 @@ function suite(isEncrypted: boolean): void {
       })
     }
 
-    it('a multiple of the allowed number of fields', async () => {
+    it('several times the allowed number of fields', async () => {
       client.send(request(1, Array.from({ length: 600 }, (_, i) => [`x${i}`, 'y']).flat()))
       expect(await client.fate(1)).equal(`reset ${calm}`)
       await expectAlive()
     })
   })
 
-  describe('head that HTTP/1.1 refuses is refused for the same reason:', () => {
+  describe('a head that HTTP/1.1 rejects is rejected for the same reason:', () => {
     const heads: Record<string, [reason: keyof ReturnType<typeof refusals>, raw: readonly string[]]> = {
       'a fragment': ['target', without(':path', ':path', '/a#b')],
       'another scheme': ['target', without(':scheme', ':scheme', 'ftp')],
@@ -149,7 +150,7 @@ function suite(isEncrypted: boolean): void {
     expect(upstream.requests).equal(1)
   })
 
-  it('removes blanks around a value, and keeps the field', async () => {
+  it('removes whitespace around a value, and keeps the field', async () => {
     client.send(request(1, ['if-match', '"a" ', 'authorization', '\t Bearer x', 'x-a', ' ']))
     expect(await client.fate(1)).equal('answered')
     expect(upstream.seen[0]?.headers).include({ 'if-match': '"a"', authorization: 'Bearer x', 'x-a': '' })
@@ -368,7 +369,7 @@ function suite(isEncrypted: boolean): void {
     })
   })
 
-  it('serves a request that crosses the first GOAWAY of a drain, and refuses one after the second', async () => {
+  it('serves a request that races with the first GOAWAY of a drain, and rejects one after the second', async () => {
     const answer = Promise.withResolvers<() => void>()
     upstream.answer = (_request, response) => answer.resolve(() => response.end())
     client.send(request(1))

@@ -29,7 +29,7 @@ const malformations = {
   'invalid trailers': [4, trailers([':path', '/'])],
 } as const
 
-describe('a held request over HTTP/2', () => {
+describe('a buffered request over HTTP/2', () => {
   let upstream: Upstream
   let gateway: TestGateway
   let client: FrameClient
@@ -88,7 +88,7 @@ describe('a held request over HTTP/2', () => {
       await until(() => received === 'part')
     })
 
-  it('is passed on when a frame of its own ends it', async () => {
+  it('is passed on when a separate frame ends it', async () => {
     await upload(4, data('', endStream))
     expect([await client.fate(1), received]).deep.equal(['answered', 'part'])
   })

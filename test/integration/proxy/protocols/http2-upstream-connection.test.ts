@@ -13,7 +13,7 @@ import {
 import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 
 describe('Http2UpstreamConnection', () => {
-  it('survives its end between the handshake and its first frames', async () => {
+  it('survives being closed between the handshake and its first frames', async () => {
     const server = createServer()
     await once(server.listen(0, '127.0.0.1'), 'listening')
     const { port } = server.address() as AddressInfo

@@ -84,14 +84,14 @@ function suite(isEncrypted: boolean, model: Model): void {
   const open = () => (['active', 'reading', 'writing', 'waiting'] as const).map(count)
 
   describe('HTTP/2 negotiation', () => {
-    it('refuses the preface if the client should negotiate HTTP/2, or HTTP/2 is turned off', async () => {
+    it('rejects the preface if the client should negotiate HTTP/2, or HTTP/2 is turned off', async () => {
       if (!isEncrypted) await restart({ http2: false }).catch(() => undefined)
       const reply = await exchange(port(), preface, isEncrypted ? 'tls' : undefined)
       expect(reply).match(/^HTTP\/1\.1 505 /)
     })
 
     if (!isEncrypted) {
-      it('recognizes a preface that arrives in pieces, in both lanes', async () => {
+      it('recognizes a preface that arrives in pieces, with both HTTP/1.1 parsers', async () => {
         for (const lane of parserPaths) {
           await restart({ lane })
           const socket = (await connect(gateway.port)).setNoDelay()
@@ -190,7 +190,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       expect(rawHeaders.slice(2, 6)).deep.equal(['cookie', 'a=1; b=2', 'z', '3'])
     })
 
-    it('bounds joined cookies by the limit of the head, and not by that of a line', async () => {
+    it('limits joined cookies by the size limit of the head, and not by that of a line', async () => {
       await restart({ limits: { fieldLineBytesMax: 400, headBytesMax: 2000 } })
       forward()
       const withCookies = (count: number) =>
@@ -316,7 +316,7 @@ function suite(isEncrypted: boolean, model: Model): void {
     it('sends a response before the end of an upload that it does not need', async () => {
       forward().addPlugin('key-auth', { key_names: ['apikey'] })
       const stream = session.request({ ':authority': 'test', ':path': '/', ':method': 'POST' })
-      // More than the window of a stream: it would never go out.
+      // The upload exceeds a stream's window, so it could never be sent completely.
       stream.write(Buffer.alloc(1024 * 1024))
       const answered = await readHttp2Response(stream)
       expect(answered).include({ status: 401, code: 0 })
@@ -415,7 +415,7 @@ function suite(isEncrypted: boolean, model: Model): void {
         request.once('data', () => arrived.resolve())
         request.on('close', () => aborted.resolve(request.complete))
       }
-      // One without would end its body before it resets the stream.
+      // Without waitForTrailers, the client would end its body before it resets the stream.
       const stream = session.request(
         { ':authority': 'test', ':path': '/', ':method': 'POST' },
         { waitForTrailers: true },
@@ -454,7 +454,7 @@ function suite(isEncrypted: boolean, model: Model): void {
   describe('HTTP/2 limits', () => {
     const refusals = () => new ProxyCounters(gateway.counters).rejections
 
-    it('refuses streams above the limit of a connection', async () => {
+    it('rejects streams above the limit of a connection', async () => {
       await restart({ limits: { streamsMax: 3 } })
       forward()
       const settings = session.remoteSettings
@@ -470,7 +470,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       expect(most).within(1, 3)
     })
 
-    it('refuses streams above the limit of the listener, so that clients can repeat them', async () => {
+    it('rejects streams above the limit of the listener, so that clients can repeat them', async () => {
       await restart({ limits: { connectionsMax: 2 } })
       forward()
       const answers: (() => void)[] = []
@@ -527,7 +527,7 @@ function suite(isEncrypted: boolean, model: Model): void {
   })
 
   describe('HTTP/2 shutdown', () => {
-    it('completes open requests in a drain, and names the last one', async () => {
+    it('completes open requests in a drain, and reports the last stream in GOAWAY', async () => {
       forward()
       const answers: (() => void)[] = []
       upstream.answer = (_request, response) => void answers.push(() => response.end('x'))

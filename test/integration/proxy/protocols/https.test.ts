@@ -80,7 +80,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
       expect(proto(await ask(gateway.port, '/', { headers }))).equal('http')
     })
 
-    it('refuses TLS versions before 1.2', async () => {
+    it('rejects TLS versions before 1.2', async () => {
       const old = { minVersion: 'TLSv1.1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT@SECLEVEL=0' } as const
       const refused = await connectTls(gateway.tlsPort, old).catch((error) => error.code)
       expect(refused).match(/ALERT_PROTOCOL_VERSION/)
@@ -128,7 +128,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
   })
 
   describe('limits over TLS', () => {
-    it('refuses the same malformed requests as on the plain port @slow', async () => {
+    it('rejects the same malformed requests as on the plain port @slow', async () => {
       forward()
       const post = (headers: string, body = '') =>
         `POST / HTTP/1.1\r\nHost: test\r\n${headers}\r\n\r\n${body}`
@@ -172,7 +172,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
   })
 
   describe('failed TLS handshakes', () => {
-    /** Each ends a connection before TLS was agreed on. */
+    /** Each of these closes a connection before the TLS handshake is complete. */
     const failures: Record<string, (port: number) => Promise<unknown>> = {
       'plain HTTP': (port) => exchange(port, 'GET / HTTP/1.1\r\nHost: test\r\n\r\n'),
       garbage: (port) => exchange(port, '\x16\x03\x01\xff\xffgarbage'.padEnd(20_000, 'x')),
@@ -204,7 +204,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
     }
 
     for (const version of ['1.2', '1.3']) {
-      it(`counts a certificate that the client refuses, with its reason, by TLS ${version} @slow`, async function () {
+      it(`counts a certificate that the client rejects, with its reason, by TLS ${version} @slow`, async function () {
         requireProgram(this, 'curl')
         const url = `https://localhost:${gateway.tlsPort}/`
         const told = await curl('--tls-max', version, url).catch((error) => error.message)
@@ -264,7 +264,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
       expect((await ask(gateway.tlsPort, '/', { tls: { ca: other.certificate } })).status).equal(200)
     })
 
-    it('refuses a certificate that does not match its private key', async () => {
+    it('rejects a certificate that does not match its private key', async () => {
       forward()
       expect(() => gateway.tlsInbound.present({ certificate, key: other.key })).throw(/key values mismatch/)
       expect((await ask(gateway.tlsPort, '/', { tls: {} })).status).equal(200)
@@ -337,7 +337,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
         expect(await shownTo('a.test')).equal('own')
       })
 
-      it('asks the next plugin if the first one has no certificate', async () => {
+      it('calls the next plugin if the first one has no certificate', async () => {
         const next = definePlugin({ name: 'next', priority: 1, phases: { certificate: () => pairs.two } })
         await restart({ plugins: [showing, next] })
         const api = addApi({ request_host: 'a.test' })

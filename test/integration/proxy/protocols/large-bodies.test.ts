@@ -22,7 +22,7 @@ forEachProtocol('large bodies', (way) => {
   let gateway: TestGateway
   let server: http.Server
 
-  /** The service reads the whole request, and sends it back. */
+  /** The service reads the whole request, and echoes it. */
   async function start(scheme: 'http' | 'https', phases?: Phases): Promise<void> {
     const echo: http.RequestListener = async (request, response) => response.end(await buffer(request))
     const pair = { cert: certificate, key: certificateKey }
@@ -56,7 +56,7 @@ forEachProtocol('large bodies', (way) => {
     })
   }
 
-  it('leaves the chunks of a response to a plugin that observes it @slow', async () => {
+  it('does not free the chunks of a response that a plugin observes @slow', async () => {
     const chunks: Uint8Array[] = []
     const observer = { onHead() {}, onData: (chunk: Uint8Array) => void chunks.push(chunk), onEnd() {} }
     await start('http', { access: (request) => void request.observeResponse(observer) })
@@ -82,7 +82,7 @@ forEachProtocol('large bodies', (way) => {
   }
 
   for (const [how, listen] of Object.entries(listeners)) {
-    it(`leaves the chunks of a request to a plugin that ${how} @slow`, async () => {
+    it(`does not free the chunks of a request for a plugin that ${how} @slow`, async () => {
       const kept: [chunk: Buffer, bytes: number][] = []
       const keep = (chunk: Buffer) => void kept.push([chunk, chunk.length])
       await start('http', { access: ({ incoming }) => void listen(incoming.body as Readable, keep) })

@@ -1,5 +1,5 @@
-// Heads that nginx serves against HTTP's grammar, on connections that stay open. hostile/ has the single
-// requests.
+// Request heads that violate HTTP's grammar but that nginx accepts, on connections that stay open. hostile/
+// has the single requests.
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import fc from 'fast-check'
@@ -37,7 +37,7 @@ forEachParserPathAndModel('odd header lines', (lane, model) => {
   })
 
   for (const scheme of ['http', 'https'])
-    it(`are mended in each request of a connection, and leave its body alone: ${scheme}`, async () => {
+    it(`are repaired in each request of a connection, and leave its body alone: ${scheme}`, async () => {
       const socket = await (scheme === 'http' ? connect(gateway.port) : connectTls(gateway.tlsPort))
       const body = '\r\nA[0]: \x01\r\n\r\n'
       const post = head('POST /', 'X/A: b', 'Cookie: a=\x01', `Content-Length: ${body.length}`) + body
@@ -52,14 +52,14 @@ forEachParserPathAndModel('odd header lines', (lane, model) => {
   async function statusOfPieces(socket: Socket, pieces: readonly string[]): Promise<string> {
     for (const piece of pieces.slice(0, -1)) {
       await new Promise((resolve) => socket.write(piece, 'latin1', resolve))
-      // The gateway has read that piece before it has answered a later request.
+      // The gateway has read that piece before it has responded to a later request.
       await exchange(gateway.port, 'GET / HTTP/1.1\r\n\r\n')
     }
     return statusOf(socket, pieces.at(-1) as string)
   }
 
   for (const scheme of ['http', 'https'])
-    it(`are mended wherever the head is split: ${scheme} @slow`, async () => {
+    it(`are repaired wherever the head is split: ${scheme} @slow`, async () => {
       const open = () => (scheme === 'http' ? connect(gateway.port) : connectTls(gateway.tlsPort))
       const post = `${head('POST /\xe9', 'A[0]: b', 'Cookie: a=\x01\x02', 'Content-Length: 1')}\x01`
       const splits = ['\xe9', 'HTTP', '[', 'Cookie', '\x02', '\r\n\r\n']
@@ -84,7 +84,7 @@ forEachParserPathAndModel('odd header lines', (lane, model) => {
     socket.destroy()
   })
 
-  it('takes no part of a head for a request', async () => {
+  it('does not mistake part of a head for a request', async () => {
     const socket = await connect(gateway.port)
     // node:http keeps the connection from here on.
     expect(await statusOf(socket, head('GET /first', 'A[0]: b'))).equal('200')
@@ -94,14 +94,14 @@ forEachParserPathAndModel('odd header lines', (lane, model) => {
     expect((await upstream.take()).map(({ line }) => line)).deep.equal(['GET /first', 'GET /second'])
   })
 
-  it('takes no part of a method for a request', async () => {
+  it('does not mistake part of a method for a request', async () => {
     const socket = await connect(gateway.port)
     expect(await statusOf(socket, `${head('GET /first', 'A[0]: b')}PROP`)).equal('200')
     expect(await statusOf(socket, head('PATCH /\xe9'))).equal('400')
     expect((await upstream.take()).map(({ line }) => line)).deep.equal(['GET /first'])
   })
 
-  it('takes no part of a body for a request', async () => {
+  it('does not mistake part of a body for a request', async () => {
     const socket = await connect(gateway.port)
     const body = head('GET /smuggled', 'A[0]: b')
     const refusals = () => new ProxyCounters(gateway.counters).rejections.syntax

@@ -1,4 +1,4 @@
-// Listeners with `proxy_protocol`. The tests play the load balancer.
+// Listeners with `proxy_protocol`. The tests act as the load balancer.
 import http2 from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import { json, text } from 'node:stream/consumers'
@@ -74,7 +74,7 @@ forEachParserPathAndModel('the PROXY protocol', (lane, model) => {
   }
 
   for (const [version, header] of Object.entries(headers)) {
-    it(`names the client of HTTP/1.1 by ${version}, to the upstream and in the log`, async () => {
+    it(`reports the client address of HTTP/1.1 by ${version}, to the upstream and in the log`, async () => {
       await start()
       subject.addPlugin('recorder')
       expect(await send(header)).to.match(/^HTTP\/1.1 200/)
@@ -83,7 +83,7 @@ forEachParserPathAndModel('the PROXY protocol', (lane, model) => {
       expect(gateway.records[0]).to.include({ client_ip: client })
     })
 
-    it(`takes a header of ${version} in pieces`, async () => {
+    it(`accepts a header of ${version} in pieces`, async () => {
       await start()
       const socket = (await connect(gateway.port)).setNoDelay()
       for (const byte of header) {
@@ -94,7 +94,7 @@ forEachParserPathAndModel('the PROXY protocol', (lane, model) => {
       expect(await text(socket)).to.include(`"x-real-ip":"${client}"`)
     })
 
-    it(`names the client of HTTP/2 by ${version}, with and without TLS`, async () => {
+    it(`reports the client address of HTTP/2 by ${version}, with and without TLS`, async () => {
       await start()
       expect((await askHttp2(await open(header), 'http')).headers).to.include({ 'x-real-ip': client })
       expect((await askHttp2(await openTls(header, ['h2']), 'https')).headers).to.include({
@@ -103,7 +103,7 @@ forEachParserPathAndModel('the PROXY protocol', (lane, model) => {
     })
 
     for (const needsHellos of [false, true]) {
-      it(`takes ${version} together with a TLS hello${needsHellos ? ' that the gateway reads' : ''}`, async () => {
+      it(`accepts ${version} together with a TLS hello${needsHellos ? ' that the gateway reads' : ''}`, async () => {
         await start({ tls: { needsHellos: () => needsHellos } })
         const socket = await openTls(header)
         socket.write(request())
@@ -124,7 +124,7 @@ forEachParserPathAndModel('the PROXY protocol', (lane, model) => {
     ])
   })
 
-  it('names the client of a WebSocket', async () => {
+  it('reports the client address of a WebSocket', async () => {
     await start()
     const server = new WebSocketServer({ host: '127.0.0.1', port: 0 })
     server.on('connection', (peer, { headers }) =>
@@ -145,14 +145,14 @@ forEachParserPathAndModel('the PROXY protocol', (lane, model) => {
     expect(String(answer)).to.equal(`hello ${client}`)
   })
 
-  it('lets ip-restriction decide by the client', async () => {
+  it("lets ip-restriction decide by the client's address", async () => {
     await start()
     subject.addPlugin('ip-restriction', { [model.lists[0]]: ['127.0.0.1', '2001:db8::/32'] })
     expect(await send(textHeader('2001:db8::7'))).to.match(/^HTTP\/1.1 200/)
     expect(await send(textHeader(client))).to.match(/^HTTP\/1.1 403/)
   })
 
-  it('counts each client by itself in a rate limit', async () => {
+  it('counts each client separately in a rate limit', async () => {
     await start({ pluginClock: new ManualClock() })
     subject.addPlugin('rate-limiting', { hour: 1, policy: 'local' })
     const statuses = []
@@ -175,7 +175,7 @@ forEachParserPathAndModel('the PROXY protocol', (lane, model) => {
     })
   }
 
-  it('believes the headers of a named client that is itself trusted, also over TLS', async () => {
+  it('trusts the forwarding headers of a client whose own address is trusted, also over TLS', async () => {
     await start({ trustedIps: ['127.0.0.1', client] })
     await send(textHeader(client), request(claims))
     const socket = await openTls(textHeader(client))
@@ -194,14 +194,14 @@ forEachParserPathAndModel('the PROXY protocol', (lane, model) => {
     expect(sentences()).to.include('the PROXY header of a peer that is not trusted was ignored')
   })
 
-  it('refuses a second header, which could come from the client', async () => {
+  it('rejects a second header, which could come from the client', async () => {
     await start()
     expect(await send(Buffer.concat([textHeader(client), textHeader('127.0.0.1')]))).to.match(
       /^HTTP\/1.1 40[05]/,
     )
   })
 
-  it('is refused on a listener without the flag', async () => {
+  it('is rejected on a listener without the flag', async () => {
     await start({ proxyProtocol: false })
     expect(await send(textHeader(client))).to.match(/^HTTP\/1.1 40[05]/)
   })
@@ -213,7 +213,7 @@ forEachParserPathAndModel('the PROXY protocol', (lane, model) => {
     expect(new ProxyCounters(gateway.counters).get('active')).to.equal(0)
   })
 
-  it('closes a connection whose header takes longer than a head may', async () => {
+  it('closes a connection whose header takes longer than the request head timeout', async () => {
     const clock = new ManualClock()
     await start({ clock, limits: { headMs: 5000 } })
     const before = clock.pending

@@ -1,5 +1,5 @@
-// The ordinary lane and HTTP/2 without TLS in `npm test`. .ci/run has all tests of the proxy in these
-// variants.
+// Runs basic tests of the node:http parser path and of HTTP/2 without TLS in `npm test`. .ci/run runs all
+// proxy tests in these variants.
 import { expect } from 'chai'
 import { type Seen, Upstream } from '../../../../src/testing/upstream.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
@@ -22,7 +22,7 @@ for (const way of rareVariants()) {
       await upstream.stop()
     })
 
-    it('forwards target and headers of a request, and names its client and scheme', async () => {
+    it('forwards target and headers of a request, and reports its client and scheme', async () => {
       const { status, headers, body } = await way.ask(gateway, '/a?b', {
         headers: ['Host', 'test', 'X-Own', 'y'],
       })
@@ -31,14 +31,14 @@ for (const way of rareVariants()) {
       expect(seen.headers).include({ 'x-own': 'y', 'x-real-ip': '127.0.0.1', 'x-forwarded-proto': 'http' })
     })
 
-    it('forwards a request body that comes whole or in pieces', async () => {
+    it('forwards a request body that arrives at once or in pieces', async () => {
       for (const sent of ['abcde', ['abc', 'de']]) {
         const { body } = await way.ask(gateway, '/', { method: 'POST', body: sent })
         expect(JSON.parse(body)).include({ method: 'POST', body: 'abcde' })
       }
     })
 
-    it('responds itself to a request without a route, and to one that a plugin refuses', async () => {
+    it('responds itself to a request without a route, and to one that a plugin rejects', async () => {
       const statusOf = async (host: string) =>
         (await way.ask(gateway, '/', { headers: ['Host', host] })).status
       expect([await statusOf('nobody'), await statusOf('keyed')]).deep.equal([404, 401])

@@ -18,7 +18,7 @@ describe('a client that resets its connection after its request', () => {
   })
   after(() => plugin?.stop())
 
-  it('does not get past a route for its address', async () => {
+  it('cannot bypass a route that matches its address', async () => {
     const { gateway, upstream } = plugin
     const service = gateway.add('services', { host: '127.0.0.1', port: upstream.port }).id as string
     gateway.add('routes', { paths: ['/'], service })

@@ -1,5 +1,5 @@
-// Clients that take their time, over real sockets, with small bounds: what a trickle can put off, and what
-// not.
+// Tests slow clients over real sockets with small limits: which timeouts a trickle of bytes can postpone, and
+// which it cannot.
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
@@ -69,7 +69,7 @@ forEachParserPathAndModel('slow clients', (lane, model) => {
     expect(all.map((text) => /HTTP\/1\.1 408 /.test(text))).deep.equal([true, true])
   })
 
-  it('closes a silent connection without a response, also after the idle time behind one @slow', async () => {
+  it('closes a silent connection without a response, also after the idle time that follows a response @slow', async () => {
     await start({ limits: { headMs: 100, idleMs: 100 } })
     expect(await exchange(gateway.port, '')).equal('')
     expect(await exchange(gateway.port, `${get}\r\n`)).match(/^HTTP\/1\.1 200 (?!.*HTTP)/s)
@@ -86,7 +86,7 @@ forEachParserPathAndModel('slow clients', (lane, model) => {
       expect(await trickle(socket, 'x'))
         .match(/^HTTP\/1\.1 408 /)
         .include(model.isApi ? '"The body came too slowly"' : timeoutPage)
-      // An API streams the body, while a route holds it back.
+      // An API streams the body, while a route buffers it.
       if (model.isApi) await gone.promise
       await eventually(() => expect(openRequests()).equal(0))
       expect(upstream.connections).equal(model.isApi ? 1 : 0)
@@ -138,7 +138,7 @@ forEachParserPathAndModel('slow clients', (lane, model) => {
     const socket = await connect(gateway.port)
     socket.on('error', () => {})
     socket.pause()
-    // More than the system holds for a reader that does not read.
+    // More than the socket buffers hold for a client that does not read.
     socket.write(`${get}\r\n`.repeat(1500))
     await eventually(() => expect(refusals()['slow-download']).equal(1))
     socket.destroy()

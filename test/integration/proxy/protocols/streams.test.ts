@@ -53,8 +53,8 @@ function endOf(socket: Socket): Promise<string> {
   )
 }
 
-/** Answers only after the client has ended its side. */
-function answerAtEnd(socket: Socket): void {
+/** Responds only after the client has ended its side. */
+function respondAtEnd(socket: Socket): void {
   const chunks: Buffer[] = []
   socket.on('data', (chunk: Buffer) => chunks.push(chunk))
   socket.on('end', () => socket.end(Buffer.concat([Buffer.from('got '), ...chunks])))
@@ -109,7 +109,7 @@ describe('a stream route', () => {
   })
 
   async function serve(
-    onConnection: (socket: Socket) => void = answerAtEnd,
+    onConnection: (socket: Socket) => void = respondAtEnd,
     pair?: tls.TlsOptions,
   ): Promise<number> {
     const server = pair
@@ -147,7 +147,7 @@ describe('a stream route', () => {
   }
   const greet = (socket: Socket) => void socket.write('hello')
 
-  it('ends its connections on request, though neither side reads, and logs them', async () => {
+  it('closes its connections when an administrator requests that, though neither side reads, and logs them', async () => {
     await start()
     const flood = (socket: Socket) => void socket.write(Buffer.alloc(8 * 2 ** 20))
     const { id } = addRoute({ port: await serve(flood) })
@@ -162,7 +162,7 @@ describe('a stream route', () => {
     expect(await statusOf(1)).to.equal(200)
   })
 
-  it('ends its connections on request after the service has ended its side', async () => {
+  it('closes its connections on request after the service has half-closed its side', async () => {
     await start()
     const { id } = addRoute({ port: await serve((socket) => void socket.end('bye')) })
     const options = { host, allowHalfOpen: true }
@@ -180,13 +180,13 @@ describe('a stream route', () => {
   describe('for tcp', () => {
     beforeEach(() => start())
 
-    it('passes megabytes both ways, to a client that has ended its side', async () => {
+    it('passes megabytes both ways, to a client that has half-closed', async () => {
       addRoute({ port: await serve() })
       const text = 'abcdefg\xff'.repeat(512 * 1024)
       expect((await say(Buffer.from(text, 'latin1'))) === `got ${text}`).to.equal(true)
     })
 
-    it('lets the service speak first, and listen after it has ended its side', async () => {
+    it('lets the service send first, and keep receiving after it has half-closed', async () => {
       const heard = Promise.withResolvers<string>()
       addRoute({ port: await serve((socket) => heard.resolve(received(socket.end('hello')))) })
       const client = net.connect({ host, port, allowHalfOpen: true }).resume()
@@ -245,7 +245,7 @@ describe('a stream route', () => {
       expect(accepted).to.have.length(0)
     })
 
-    it('keeps open connections when it is deleted, and takes no new ones', async () => {
+    it('keeps open connections when it is deleted, and accepts no new ones', async () => {
       const route = addRoute({ port: await serve(greet) })
       const [client, service] = await openPair()
       gateway.catalog.remove('gateway_routes', ({ id }) => id === route.id)
@@ -254,7 +254,7 @@ describe('a stream route', () => {
       expect(await received(client)).to.equal('bye')
     })
 
-    it('lets a drain wait for open connections, which a stop cuts', async () => {
+    it('makes a drain wait for open connections, and closes them at a stop', async () => {
       addRoute({ port: await serve(greet) })
       const [client, service] = await openPair()
       const [inbound] = inbounds as [StreamInbound]
@@ -274,7 +274,7 @@ describe('a stream route', () => {
   describe('with TLS', () => {
     beforeEach(() => start())
 
-    it('ends it with the certificate of the server name, or with that of the listener', async () => {
+    it('terminates TLS with the certificate of the server name, or with that of the listener', async () => {
       addRoute({ port: await serve() })
       gateway.add('snis', {
         name: shop.servername,
@@ -295,9 +295,9 @@ describe('a stream route', () => {
       socket.destroy()
     })
 
-    it('passes it through for one name, and ends it for another on the same port', async () => {
+    it('passes TLS through for one name, and terminates it for another on the same port', async () => {
       addRoute(
-        { protocol: 'tls', port: await serve(answerAtEnd, sites) },
+        { protocol: 'tls', port: await serve(respondAtEnd, sites) },
         { protocols: ['tls_passthrough'], snis: ['shop.example'] },
       )
       addRoute({ port: await serve((socket) => socket.resume().end('plain')) }, { snis: ['localhost'] })
@@ -306,7 +306,7 @@ describe('a stream route', () => {
       expect(await sayOverTls('c', { servername: 'other.example', rejectUnauthorized: false })).to.equal('')
     })
 
-    it('finds the name in a hello that is split into records', async () => {
+    it('finds the server name in a ClientHello that is split into records', async () => {
       addRoute({ port: await serve() }, { protocols: ['tls_passthrough'], snis: ['shop.example'] })
       const written = Promise.withResolvers<Buffer>()
       const wire = new Duplex({ read() {}, write: (chunk) => written.resolve(chunk) })
@@ -324,7 +324,7 @@ describe('a stream route', () => {
       expect(await say(records, tlsPort)).to.equal(`got ${records.toString('latin1')}`)
     })
 
-    it('closes clients that send no hello, or refuse the certificate', async () => {
+    it('closes clients that send no hello, or reject the certificate', async () => {
       addRoute({ port: await serve() })
       expect(await say('GET / HTTP/1.1\r\n\r\n', tlsPort)).to.equal('')
       expect(await sayOverTls('a', shop)).to.equal('')
@@ -345,7 +345,7 @@ describe('a stream route', () => {
       expect([await answer, await statusOf(1)]).to.deep.equal(['', 504])
     })
 
-    it('outlives a client that resets its connection after the handshake', async () => {
+    it('survives a client that resets its connection after the handshake', async () => {
       addRoute({ port: await serve(greet) })
       const socket = open(tlsPort)
       await nextEvent(
@@ -356,7 +356,7 @@ describe('a stream route', () => {
       expect(await statusOf(1)).to.equal(200)
     })
 
-    it('passes a reset on in both directions, although both sides have it', async () => {
+    it('passes a reset on in both directions, although both sides use TLS', async () => {
       const secured: Socket[] = []
       const port = await serve((socket) => secured.push(socket) && greet(socket), sites)
       addRoute({ protocol: 'tls', port, tls_verify: false })
@@ -370,8 +370,13 @@ describe('a stream route', () => {
       }
     })
 
-    it('speaks it to a service for tls, if the certificate of the service is trusted', async () => {
-      const service = { protocol: 'tls', port: await serve(answerAtEnd, sites), tls_verify: true, retries: 0 }
+    it("connects with TLS to a service with protocol tls, if the service's certificate is trusted", async () => {
+      const service = {
+        protocol: 'tls',
+        port: await serve(respondAtEnd, sites),
+        tls_verify: true,
+        retries: 0,
+      }
       const trusted = {
         ...service,
         ca_certificates: [gateway.add('ca_certificates', { cert: sitesCertificate }).id as string],
@@ -425,7 +430,7 @@ describe('a stream route', () => {
       expect([await say('x'), await statusOf(1), accepted]).to.deep.equal(['', 503, []])
     })
 
-    it('tries the next target, and takes the failing one out', async () => {
+    it('tries the next target, and marks the failing one unhealthy', async () => {
       const memories = await balance([await freePort(), await named('a')], {
         healthchecks: { passive: passiveChecks(1) },
       })
@@ -433,7 +438,7 @@ describe('a stream route', () => {
       expect(memories.map(({ isAvailable }) => isAvailable)).to.deep.equal([false, true])
     })
 
-    it('takes a target back when a trial connection opens', async () => {
+    it('marks a target healthy when a trial connection opens', async () => {
       const [memory] = await balance([await named('a')], { healthchecks: { passive: passiveChecks(1) } })
       memory?.setHealthy(false)
       memory?.setTrials(true)
@@ -493,7 +498,7 @@ describe('a stream route', () => {
       return status
     }
 
-    it('refuses the clients that ip-restriction names, before TLS too', async () => {
+    it('rejects the clients that ip-restriction lists, also before the TLS handshake', async () => {
       const everywhere = { protocols: ['http', 'tcp', 'tls'] }
       expect(await statusWith('ip-restriction', everywhere, { allow: ['127.0.0.0/8'] })).to.equal(200)
       expect(
@@ -505,14 +510,14 @@ describe('a stream route', () => {
       expect([await statusOf(3), await statusOf(4)]).to.deep.equal([403, 403])
     })
 
-    it('is closed by a plugin on it, or on its service, that may be a guard and cannot run', async () => {
+    it('rejects connections if a plugin on it or on its service may be a security plugin and cannot run', async () => {
       for (const name of ['key-auth', 'request-termination', 'silent', 'forgetful', 'not-installed'])
         for (const row of [{ route: route.id }, { service: route.service }, { protocols: ['tls'] }])
           expect(await statusWith(name, row as Row), name).to.equal(503)
       expect(sentences()).to.include('connections closed: this node cannot run a row that concerns them')
     })
 
-    it('stays open with a global guard for requests, a disabled one, and plugins that are no guards', async () => {
+    it('stays open with a global HTTP security plugin, a disabled one, and plugins that are not security plugins', async () => {
       const own = { route: route.id as string }
       expect(await statusWith('key-auth', {})).to.equal(200)
       expect(await statusWith('key-auth', { ...own, enabled: false })).to.equal(200)
@@ -523,17 +528,17 @@ describe('a stream route', () => {
       expect(await statusWith('rate-limiting', own, { minute: 1, fault_tolerant: false })).to.equal(503)
     })
 
-    it('closes a connection whose guard answers or fails', async () => {
+    it('closes a connection whose security plugin responds or fails', async () => {
       expect(await statusWith('answering', { route: route.id as string })).to.equal(429)
       expect(await statusWith('broken', { route: route.id as string })).to.equal(500)
     })
 
-    it('keeps the connections from other routes if one of its addresses cannot be read', async () => {
+    it('keeps its connections from falling to other routes if one of its addresses cannot be parsed', async () => {
       addRoute({ port: await serve() }, { sources: [{ ip: '10.0.0/8' }] })
       expect([await say('x'), await statusOf(1)]).to.deep.equal(['', 503])
     })
 
-    it('shares with requests a guard that lists only its protocols, but no such logger', async () => {
+    it('applies a security plugin that lists only stream protocols to HTTP requests too, but not such a logger', async () => {
       const service = gateway.add('services', { host, port: await serve() }).id as string
       gateway.add('routes', { paths: ['/'], service })
       for (const scope of [{ service }, {}] as Row[]) {
@@ -599,7 +604,7 @@ describe('a stream route', () => {
     })
   })
 
-  it('matches and restricts by the client that a PROXY header names', async () => {
+  it('matches and restricts by the client address in a PROXY header', async () => {
     await start({}, { proxyProtocol: { isTrusted: () => true } })
     const route = addRoute({ port: await serve() }, { sources: [{ ip: '203.0.113.0/24' }] })
     addPlugin('ip-restriction', { route: route.id as string }, { deny: ['203.0.113.9'] })
@@ -616,7 +621,7 @@ describe('a stream route', () => {
     expect(await sayOverTls('y', { socket, ...trusting })).to.equal('got y')
   })
 
-  it('sends one PROXY header with the client of a trusted balancer, before the client has said anything', async () => {
+  it('sends one PROXY header with the client of a trusted balancer, before the client has sent anything', async () => {
     await start({ sendsProxyHeader: true }, { proxyProtocol: { isTrusted: () => true } })
     addRoute({ port: await serve((socket) => socket.once('data', (line) => socket.end(line))) })
     const client = open()

@@ -1,4 +1,4 @@
-// Paths and queries with bytes beyond ASCII. hostile/targets.ts has the ones that are refused.
+// Paths and queries with bytes beyond ASCII. hostile/targets.ts has the ones that are rejected.
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import { Upstream } from '../../../../src/testing/upstream.ts'
@@ -58,7 +58,7 @@ forEachParserPathAndModel('a target that is not percent-encoded', (lane, model) 
     expect(JSON.parse((await askOverHttp2(`/${cafe}?q=${cafe}`)).body).url).equal('/caf%C3%A9?q=caf%C3%A9')
   })
 
-  it('meets the guard of its route or API', async () => {
+  it('is checked by the security plugin of its route or API', async () => {
     route.forward(gateway, { path: '/r/café', url: upstream.url }).addPlugin('key-auth')
     api.forward(gateway, { path: '/a', url: upstream.url }).addPlugin('key-auth', { key_names: ['apikey'] })
     for (const path of [`/r/${cafe}`, `/a/${cafe}`]) {
@@ -67,7 +67,7 @@ forEachParserPathAndModel('a target that is not percent-encoded', (lane, model) 
     }
   })
 
-  it('is refused with the cause if it is sent ahead of its turn', async () => {
+  it('is rejected with the cause if it is pipelined', async () => {
     const text = await exchange(gateway.port, get('/first') + last(`/${cafe}`))
     expect(text).match(/^HTTP\/1.1 200.*HTTP\/1.1 400.*have to be percent-encoded/s)
   })

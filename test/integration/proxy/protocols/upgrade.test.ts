@@ -1,4 +1,4 @@
-// WebSocket through the proxy, and what may not go that way.
+// WebSocket through the proxy, and upgrades that must not be forwarded.
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import net, { type AddressInfo, type Socket } from 'node:net'
@@ -40,7 +40,7 @@ forEachParserPathAndModel('WebSocket', (lane, model) => {
     server.close()
   })
 
-  /** Says back whatever it is told. */
+  /** Echoes every message. */
   function echoOn(server: http.Server): WebSocketServer {
     const sockets = new WebSocketServer({ server, handleProtocols: () => 'b', maxPayload: 1e8 })
     sockets.on('connection', (socket, request) => {

@@ -64,13 +64,13 @@ describe('an outgoing proxy', () => {
     expect(proxy.seen[0]?.headers['proxy-authorization']).to.equal(basic('me:p@ss'))
   })
 
-  it('leaves the certificate of the server to be verified', async () => {
+  it("still lets the server's certificate be verified", async () => {
     use(proxy.url)
     expect(await get(`https://other.test:${port}/`)).to.match(/does not match certificate/)
     expect(await get(`https://127.0.0.9:${port}/`)).to.match(/does not match certificate/)
   })
 
-  it('gets the whole URL of a plain request, with the login of that URL as a header', async () => {
+  it("gets the whole URL of a plain request, with that URL's credentials as a header", async () => {
     use(withLogin(proxy.url))
     const authority = `issuer.test:${plain.port}`
     await get(`http://id:secret@${authority}/a?b`)
@@ -82,7 +82,7 @@ describe('an outgoing proxy', () => {
     })
   })
 
-  it('is bypassed for the exceptions alone', async () => {
+  it('is bypassed only for the configured exceptions', async () => {
     use(proxy.url, ['127.0.0.0/8'])
     await get(plain.url)
     expect([plain.seen.length, proxy.lines]).to.deep.equal([1, []])
@@ -94,7 +94,7 @@ describe('an outgoing proxy', () => {
     )
   })
 
-  it('is named, without its password, if it refuses a tunnel or is away', async () => {
+  it('is mentioned in the error, without its password, if it rejects a tunnel or is unreachable', async () => {
     use(withLogin(proxy.url))
     proxy.onConnect = (_request, socket) => void socket.end('HTTP/1.1 407 No\r\n\r\n')
     expect(await get('https://[::1]/')).to.match(
@@ -104,7 +104,7 @@ describe('an outgoing proxy', () => {
     expect(await get('https://shop.example/')).to.match(/^the outgoing proxy at 127.0.0.1:\d+ failed/)
   })
 
-  it('does not hold a call beyond its time or the end of the client by staying silent', async () => {
+  it("cannot keep a call open beyond its timeout or the client's shutdown by staying silent", async () => {
     use(proxy.url)
     proxy.onConnect = () => {}
     const late = get('https://shop.example/')

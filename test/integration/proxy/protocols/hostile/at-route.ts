@@ -42,7 +42,7 @@ const outcomes: Readonly<Record<string, Outcome>> = {
   '8 bits and the way out of an API’s path': gets(404),
 }
 
-/** A route refuses these transfer codings with 501 instead of 400. */
+/** A route rejects these transfer codings with 501 instead of 400. */
 const unknownCodings = [
   'two fields, identity then chunked (TE.TE)',
   'two fields, junk then chunked (TE.TE)',

@@ -1,11 +1,11 @@
-// Heads beyond the bounds of `proxy.head_bytes_max` and so on, at their defaults; and requests behind each
-// other.
+// Request heads beyond the default limits of `proxy.head_bytes_max` and related settings, and pipelined
+// requests.
 import { answered, closing, get, type HostileClass, head, passes, post, refused } from './hostile-request.ts'
 
 const lines = (count: number, bytes = 1) =>
   Array.from({ length: count }, (_, i) => `X${i}: ${'y'.repeat(bytes)}`)
 const target = (bytes: number) => `/${'a'.repeat(bytes - 1)}`
-/** What a request line has besides. */
+/** The length of the rest of a request line. */
 const around = 'GET  HTTP/1.1'.length
 
 export const bounds: HostileClass = {

@@ -1,9 +1,9 @@
-// Bodies in chunks that are not as RFC 9112, 7.1, says. Their heads are fine, so they have begun to go
-// upstream.
-import { brokenOff, chunked, closing, type HostileClass, passes } from './hostile-request.ts'
+// Chunked bodies that violate RFC 9112, 7.1. Their heads are valid, so forwarding has already begun.
+import { abortedUpstream, chunked, closing, type HostileClass, passes } from './hostile-request.ts'
 
 const none = '0\r\n\r\n'
-const bad = (name: string, body: string, status = 400) => brokenOff(name, chunked(body), 'POST /', status)
+const bad = (name: string, body: string, status = 400) =>
+  abortedUpstream(name, chunked(body), 'POST /', status)
 const good = (name: string, body: string, arrives: string) =>
   passes(name, chunked(body), { line: 'POST /', body: arrives, has: ['Transfer-Encoding: chunked'] })
 

@@ -1,4 +1,4 @@
-// How long is the body? Requests that say it in more than one way, or in none that all servers understand.
+// Requests that declare their body length in several ways, or in a way that not all servers understand.
 import {
   answered,
   chunked,

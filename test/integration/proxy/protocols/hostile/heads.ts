@@ -1,4 +1,4 @@
-// Header lines that are none, and lines of which some servers would make two.
+// Malformed header lines, and lines that some servers would split in two.
 import { closing, get, type HostileClass, head, passes, refused } from './hostile-request.ts'
 
 const tokens = ['(', ')', ',', '/', ';', '<', '=', '>', '?', '@', '[', '\\', ']', '{', '}', '"']

@@ -1,15 +1,15 @@
-// What a hostile request is, as data, and words to write many of them shortly.
+// The data type of a hostile request, and helpers to define many of them concisely.
 
-/** What the upstream is to see of one request. */
+/** The request that the upstream must receive. */
 export interface Passed {
   /** Method and target. */
   readonly line: string
   readonly body?: string
-  /** Fields that it has, each `Name: value`. */
+  /** Header fields that it must have, each as `Name: value`. */
   readonly has?: readonly string[]
-  /** Names in lower case that it has not. */
+  /** Lower-case names of header fields that it must not have. */
   readonly lacks?: readonly string[]
-  /** False: it was begun, and broken off before it could be taken for whole. */
+  /** False if the request began, but was aborted before it could be mistaken for a complete one. */
   readonly whole?: boolean
 }
 
@@ -17,7 +17,10 @@ export interface HostileRequest {
   readonly name: string
   /** Each character is a byte. */
   readonly bytes: string
-  /** Of the answers, in order; 0: none is possible, the connection just ends. */
+  /**
+   * The statuses of the responses, in order. 0 means that no response is possible, and the connection just
+   * closes.
+   */
   readonly statuses: readonly number[]
   readonly passed: readonly Passed[]
   /** Whether the gateway closes the connection by itself. */
@@ -31,29 +34,32 @@ export interface HostileClass {
   readonly requests: readonly HostileRequest[]
 }
 
-/** Refused: nothing reaches the upstream, and nothing more is read from this client. */
+/** The request is rejected: nothing reaches the upstream, and nothing more is read from this client. */
 export function refused(name: string, bytes: string, status = 400): HostileRequest {
   return { name, bytes, statuses: [status], passed: [], closes: true }
 }
 
-/** Answered by the gateway as any request is: nothing reaches the upstream, and the connection goes on. */
+/**
+ * The gateway responds itself, as to any request: nothing reaches the upstream, and the connection stays
+ * open.
+ */
 export function answered(name: string, bytes: string, status: number): HostileRequest {
   return { name, bytes, statuses: [status], passed: [], closes: false }
 }
 
-/** Let through. */
+/** The request is forwarded. */
 export function passes(name: string, bytes: string, ...passed: readonly (Passed | string)[]): HostileRequest {
   const all = passed.map((one) => (typeof one === 'string' ? { line: one } : one))
   return { name, bytes, statuses: all.map(() => 200), passed: all, closes: false }
 }
 
-/** Refused by some versions of Node's parser, and let through by others. */
+/** Some versions of Node's parser reject the request, and others accept it. */
 export function refusedOrPasses(name: string, bytes: string, passed: Passed): HostileRequest {
   return { ...refused(name, bytes), alternative: passes(name, bytes, passed) }
 }
 
-/** Refused when it had begun to go upstream, where it never comes to an end. */
-export function brokenOff(name: string, bytes: string, line: string, status = 400): HostileRequest {
+/** The request is rejected after forwarding has begun, and is never completed upstream. */
+export function abortedUpstream(name: string, bytes: string, line: string, status = 400): HostileRequest {
   return { name, bytes, statuses: [status], passed: [{ line, whole: false }], closes: true }
 }
 
@@ -68,17 +74,17 @@ export function get(...lines: readonly string[]): string {
   return head('GET / HTTP/1.1', host, ...lines)
 }
 
-/** A POST with these header lines and this body, none of them made for each other. */
+/** A POST with these header lines and this body, which need not be consistent. */
 export function post(lines: readonly string[], body = ''): string {
   return head('POST / HTTP/1.1', host, ...lines) + body
 }
 
-/** A POST whose body says itself where it ends. */
+/** A chunked POST. */
 export function chunked(body: string, ...lines: readonly string[]): string {
   return post(['Transfer-Encoding: chunked', ...lines], body)
 }
 
-/** Lines, each with its end, and the empty line. */
+/** Joins the lines with their line ends, and adds the empty line. */
 export function head(...lines: readonly string[]): string {
   return `${lines.join('\r\n')}\r\n\r\n`
 }

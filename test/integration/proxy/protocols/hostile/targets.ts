@@ -1,5 +1,5 @@
-// Request lines: targets that mean one thing here and another there, methods, versions, and what is no HTTP
-// at all.
+// Hostile request lines: targets that servers interpret differently, methods, versions, and input that is not
+// HTTP at all.
 import {
   answered,
   closing,

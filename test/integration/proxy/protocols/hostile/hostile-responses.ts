@@ -1,27 +1,27 @@
-// What upstreams may say instead of an answer, as data.
+// Malformed upstream responses, as data.
 
-export interface HostileAnswer {
+export interface HostileResponse {
   readonly name: string
   /** Each character is a byte. */
   readonly bytes: string
-  /** Whether the upstream closes after it. */
+  /** Whether the upstream closes after the response. */
   readonly closes?: boolean
-  /** What the client gets; `cut`: the beginning of an answer that can't be taken for a whole one. */
+  /** The client's result. `cut` means a truncated response that cannot be mistaken for a complete one. */
   readonly status: number | 'cut'
 }
 
 const ok = 'HTTP/1.1 200 OK\r\n'
 const answer = (...lines: readonly string[]) => `${ok}${lines.join('\r\n')}\r\n\r\n`
-const refused = (name: string, bytes: string): HostileAnswer => ({ name, bytes, status: 502 })
-const served = (name: string, bytes: string): HostileAnswer => ({ name, bytes, status: 200 })
-const cut = (name: string, bytes: string, closes = false): HostileAnswer => ({
+const refused = (name: string, bytes: string): HostileResponse => ({ name, bytes, status: 502 })
+const served = (name: string, bytes: string): HostileResponse => ({ name, bytes, status: 200 })
+const cut = (name: string, bytes: string, closes = false): HostileResponse => ({
   name,
   bytes,
   closes,
   status: 'cut',
 })
 
-export const hostileAnswers: readonly HostileAnswer[] = [
+export const hostileResponses: readonly HostileResponse[] = [
   refused(
     'Content-Length with Transfer-Encoding',
     `${answer('Content-Length: 5', 'Transfer-Encoding: chunked')}0\r\n\r\n`,
