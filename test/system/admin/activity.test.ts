@@ -1,4 +1,4 @@
-// One node answers for all: their changes, traffic, refused requests and targets.
+// Any node reports the activity of the entire cluster: changes, traffic, rejected requests and targets.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
@@ -7,7 +7,7 @@ import type { NodeProcess } from '../../support/node/node-process.ts'
 import { version } from '../../support/sources.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-describe('activity of a cluster', () => {
+describe('the activity reports of a cluster', () => {
   let group: NodeGroup
   let one: NodeProcess
   let two: NodeProcess
@@ -38,7 +38,7 @@ describe('activity of a cluster', () => {
   })
   after(() => group?.remove())
 
-  it('lists a change with its writer and the time of each node, without secrets', async () => {
+  it('lists a change with its writer and the time at which each node applied it, without secrets', async () => {
     const config = { minute: 1000, redis: { password: 'hidden' } }
     const { headers } = await post(two, '/routes/shop/plugins', { name: 'rate-limiting', config })
     const { data, unanswered } = await read('/cluster/changes?size=1')
@@ -48,7 +48,7 @@ describe('activity of a cluster', () => {
     expect(unanswered).to.deep.equal([])
   })
 
-  it('masks values of transformers and secrets within URLs', async () => {
+  it('masks transformer plugin values and secrets within URLs', async () => {
     for (const [name, config] of [
       ['response-transformer', { add: { json: ['token:hidden'] }, rename: { json: ['old:shown'] } }],
       ['request-transformer', { replace: { uri: '/hidden' }, remove: { body: ['shown'] } }],
@@ -60,7 +60,7 @@ describe('activity of a cluster', () => {
     }
   })
 
-  it('counts the requests of all nodes and workers, in all and by route', async () => {
+  it('counts the requests of all nodes and workers, in total and by route', async () => {
     group.upstream.answer = ({ url = '' }, response) =>
       response.writeHead(url.includes('fail') ? 503 : 200).end()
     for (const node of [one, two]) {
@@ -76,7 +76,7 @@ describe('activity of a cluster', () => {
       expect(member).to.include({ requests: 4, errors: 1, open_requests: 0, version, lag: 0 })
   })
 
-  it('counts the responses of each node since a time, and the requests without a route', async () => {
+  it('counts the responses of each node since a given time, and the requests that match no route', async () => {
     const { since, data } = await read('/cluster/traffic/responses')
     expect(data.map(({ node }: JsonObject) => node)).to.deep.equal(names)
     const routes = { [route]: { requests: 3, errors: 1, client_errors: 1 } }
@@ -86,7 +86,7 @@ describe('activity of a cluster', () => {
     expect((await one.askGateway('GET', '/cluster/traffic/responses?since=today')).status).to.equal(400)
   })
 
-  it('lists what the gateway has refused, without queries and without errors of services', async () => {
+  it('lists the requests that the gateway rejected, without query strings and without upstream errors', async () => {
     const { headers } = await two.call('/shop/last?apikey=wrong')
     const { data } = await read('/cluster/refusals')
     expect(data.map(({ status }: JsonObject) => status)).to.have.members([401, 401, 401, 404, 404])
@@ -120,7 +120,7 @@ describe('activity of a cluster', () => {
     expect(data.find(({ status }: JsonObject) => status === 404)).to.include({ route: null, plugin: null })
   })
 
-  it('lists the errors of services on request, with the address and the consumer', async () => {
+  it('lists upstream errors if requested, with the address and the consumer', async () => {
     const { data } = await read('/cluster/refusals?service_errors=true')
     const failed = data.filter(({ status }: JsonObject) => status === 503)
     expect(failed).to.have.lengthOf(2)
@@ -141,7 +141,7 @@ describe('activity of a cluster', () => {
     expect((await read('/cluster/refusals')).data[0]).to.include({ status: 502, reason: 'refused', address })
   })
 
-  it('keeps 100 refusals of a node beside its failures, with the last of each route and status', async () => {
+  it('keeps 100 rejected requests per node separately from its failures, including the last one for each route and status', async () => {
     await Promise.all(Array.from({ length: 130 }, (_, i) => two.call(`/${i}/${'x'.repeat(5000)}`)))
     const { data } = await read('/cluster/refusals?service_errors=true')
     const lengths = data
@@ -183,7 +183,7 @@ describe('activity of a cluster', () => {
     await call
   })
 
-  it('names the nodes that find a target unhealthy, and why', async () => {
+  it('lists the nodes that consider a target unhealthy, and why', async () => {
     const healthchecks = { passive: { unhealthy: { http_failures: 1 } } }
     const { id } = (await post(one, '/upstreams', { name: 'pool', healthchecks })).body
     const target = new URL(group.upstream.url).host
@@ -202,7 +202,7 @@ describe('activity of a cluster', () => {
     ])
   })
 
-  it('refuses unknown and wrong parameters', async () => {
+  it('rejects unknown and invalid parameters', async () => {
     for (const path of [
       'changes?size=201',
       'changes?before=x',
@@ -214,7 +214,7 @@ describe('activity of a cluster', () => {
       expect((await one.askGateway('GET', `/cluster/${path}`)).status, path).to.equal(400)
   })
 
-  it('streams the failure of a node if asked to, names it, and keeps its times', async () => {
+  it('streams a node failure if requested, lists that node as not replying, and keeps its apply times for earlier changes', async () => {
     const open = (query: string) =>
       fetch(`${one.gatewayAdmin}/cluster/events${query}`, { headers: { accept: 'text/event-stream' } })
     const streams = await Promise.all([open('?members=true'), open('')])

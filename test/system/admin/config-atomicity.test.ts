@@ -1,4 +1,4 @@
-// A file is one change, whatever happens while it is applied.
+// Applying a configuration file is one atomic change, whatever happens meanwhile.
 import { readFile } from 'node:fs/promises'
 import { expect } from 'chai'
 import pg from 'pg'
@@ -11,12 +11,12 @@ import { type NodeProcess, patientPostgres, type TestResponse } from '../../supp
 import { untilDatastoreResponds } from '../../support/node/recovery.ts'
 import { until } from '../../support/wait.ts'
 
-/** Only the message of a commit begins with the guard. pg_stat_activity may cut off its end. */
+/** Only the SQL message of a commit begins with this check. pg_stat_activity may truncate its end. */
 const isCommit = `query like 'execute troop%; set constraints all immediate%'`
 
 describe('a configuration file', () => {
   let group: NodeGroup
-  /** Reaches the datastore by `wire`. */
+  /** Reaches the datastore through the TCP proxy `wire`. */
   let remote: NodeProcess
   let wire: TcpProxy
   let holder: pg.Client
@@ -82,7 +82,7 @@ describe('a configuration file', () => {
   const undo = (node: NodeProcess, position: number, options: JsonObject = {}): Promise<TestResponse> =>
     node.askGateway('POST', '/config/undo', { position, timeout_ms: 60_000, ...options })
 
-  it('is undone once if two nodes are asked at once, and then on all nodes', async () => {
+  it('is undone only once, on all nodes, if two nodes get the undo request at the same time', async () => {
     const [first, second] = group.nodes as [NodeProcess, NodeProcess]
     const service = `services: [{ name: back, url: "${group.upstream.url}", routes: [{ paths: [/back] }] }]`
     const statuses = () => Promise.all(group.nodes.map(async (node) => (await node.call('/back')).status))
@@ -101,7 +101,7 @@ describe('a configuration file', () => {
     expect([await statuses(), await count('twice')]).to.deep.equal([[404, 404, 404], 5])
   })
 
-  it('is never served in part', async () => {
+  it('is never served partially applied', async () => {
     const versionOf = (name: 'a' | 'b', consumers: number) => `services:
 - name: shop
   url: ${group.upstream.url}/${name}
@@ -145,7 +145,7 @@ ${consumersOf(name, consumers)}`
     expect([...seen.keys()].sort()).to.deep.equal(['200 aaa', '200 bbb'])
   })
 
-  it('is stored as a whole or not at all if the node is killed', async () => {
+  it('is stored completely or not at all if the node is killed', async () => {
     const [, node] = group.nodes as [NodeProcess, NodeProcess]
     await atCommit(async () => {
       const applied = apply(node, consumersOf('killed', 50)).catch((error) => error)
@@ -160,7 +160,7 @@ ${consumersOf(name, consumers)}`
     expect(await count('killed')).to.equal(50)
   })
 
-  it('may be stored if the datastore is lost at the commit, and the reply says so', async () => {
+  it('is reported as possibly stored if the datastore connection is lost during the commit', async () => {
     await atCommit(async () => {
       const applied = apply(remote, consumersOf('lost', 50))
       await commitWaits()
@@ -176,7 +176,7 @@ ${consumersOf(name, consumers)}`
     expect(await count('lost')).to.equal(50)
   })
 
-  describe('that is large enough for a process of its own', () => {
+  describe('that is large enough to be applied by a child process', () => {
     /** Applies 3,000 consumers, and calls `disturb` while their commit waits. */
     async function applyDisturbed(team: string, disturb: (node: NodeProcess, child: number) => unknown) {
       const [node] = group.nodes as [NodeProcess]
@@ -206,7 +206,7 @@ ${consumersOf(name, consumers)}`
       expect(body).to.include({ outcome: 'saved', create: 3000, applied: 3 })
     })
 
-    it('may be stored if that process is killed, and the reply says so', async () => {
+    it('is reported as possibly stored if the child process is killed', async () => {
       const { status, text } = await applyDisturbed('starved', (_node, child) => {
         process.kill(child, 'SIGKILL')
         return ends(child)
@@ -226,7 +226,7 @@ ${consumersOf(name, consumers)}`
     })
   })
 
-  it('is refused if another one has changed its rows since the plan', async () => {
+  it('is rejected if another file has changed its rows since it was planned', async () => {
     const fileOf = (port: number) =>
       `services:\n${Array.from({ length: 20 }, (_, i) => `- { name: s${i}, host: a.test, port: ${port} }\n`).join('')}`
     const { position } = (await apply(group.nodes[0] as NodeProcess, fileOf(80))).body
@@ -243,7 +243,7 @@ ${consumersOf(name, consumers)}`
     )
   })
 
-  it('is undone as a whole or not at all if the node is killed', async () => {
+  it('is undone completely or not at all if the node is killed', async () => {
     const [other, node] = group.nodes as [NodeProcess, NodeProcess]
     const { position } = (await apply(other, consumersOf('undone', 50))).body
     await atCommit(async () => {

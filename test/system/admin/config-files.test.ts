@@ -1,4 +1,4 @@
-// Random configuration files on running nodes, in turns.
+// Applies random configuration files to running nodes, one after the other.
 import { join } from 'node:path'
 import { expect } from 'chai'
 import fc from 'fast-check'
@@ -11,7 +11,7 @@ import { sharedGroup } from '../../support/node/shared-group.ts'
 const names = ['a', 'b', 'c']
 const ids = [1, 2, 3].map((n) => `00000000-0000-4000-8000-00000000000${n}`)
 
-/** Few names and ids, so that they change places. */
+/** Few names and ids, so that entities swap them. */
 const configuration = fc.record({
   ids: fc.shuffledSubarray(ids, { minLength: ids.length }),
   names: fc.subarray(names, { minLength: 1 }),
@@ -39,7 +39,7 @@ describe('configuration files on three nodes', () => {
   })
   const unchanged = { create: 0, update: 0, delete: 0, errors: [] }
 
-  it('make all nodes what any file says, whatever they were before', async () => {
+  it('bring all nodes to the state of any file, from any previous state', async () => {
     const fileOf = (drawn: typeof configuration extends fc.Arbitrary<infer T> ? T : never) => ({
       text: JSON.stringify({
         _format_version: '3.0',

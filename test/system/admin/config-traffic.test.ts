@@ -1,4 +1,4 @@
-// Configuration files as people have them, on a node: each route answers its requests.
+// Loads real-world configuration files into a node, and checks that each route serves its requests.
 import { expect } from 'chai'
 import { parse } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -46,7 +46,9 @@ interface Config {
   readonly plugins?: readonly Plugin[]
 }
 
-/** Requests that do not get 200 from the route that they are for: who answers, and how. */
+/**
+ * Requests that do not get 200 from their intended route, with the route and status that they get instead.
+ */
 const expected = [
   // The request has no credentials that the route accepts.
   'badge-route: badge-route 401',
@@ -55,16 +57,16 @@ const expected = [
   'orchard-row-b: orchard-row-b 403',
   'orchard-scales: orchard-scales 403',
   'room-all: room-all 401',
-  // request-termination closes them.
+  // request-termination rejects requests on these routes.
   'helper: helper 403',
   'helper-closed: helper-closed 403',
   'live-v2-doc: live-v2-doc 403',
   'live-v2-tenants: live-v2-tenants 403',
-  // A route with methods and paths goes before one with paths alone, and a regular expression before a
-  // prefix.
+  // A route with methods and paths takes precedence over one with paths alone, and a regular expression over
+  // a prefix.
   'voice-live: voice-rest 200',
   'unmarked: regex 200',
-  // An expression takes the bare prefix of this route.
+  // A regular expression of another route matches the bare prefix of this route.
   'charts-v2-all: charts-v2-root 200',
 ]
 
@@ -88,18 +90,18 @@ const quiet = new Set([
   'response-transformer',
 ])
 
-function isQuiet({ name, config }: Plugin): boolean {
+function opensNoConnection({ name, config }: Plugin): boolean {
   return quiet.has(name) || (name === 'rate-limiting' && !JSON.stringify(config).includes('redis'))
 }
 
 /**
- * Returns the configuration with the test's upstream in the place of all others, and with a header by which
- * each route shows. Services and upstreams are made anew, so that no address of the file can remain.
+ * Returns the configuration with the test's upstream in the place of all others, and with a header that
+ * identifies each route. Services and upstreams are rebuilt, so that no address of the file can remain.
  */
 function redirect(config: Config, port: number): { file: JsonObject; routes: readonly Route[] } {
   const names = new Set((config.upstreams ?? []).map(({ name }) => name))
   const routes: Route[] = []
-  const local = (plugins: readonly Plugin[] = []) => plugins.filter(isQuiet)
+  const local = (plugins: readonly Plugin[] = []) => plugins.filter(opensNoConnection)
   const marked = (route: Route) => {
     const mark = { header_name: `X-Route-${routes.length}`, echo_downstream: true }
     routes.push(route)
@@ -122,7 +124,7 @@ function redirect(config: Config, port: number): { file: JsonObject; routes: rea
   return { file: JSON.parse(JSON.stringify(file)), routes }
 }
 
-describe('configuration files of people', () => {
+describe('real-world configuration files', () => {
   let group: NodeGroup
   let node: NodeProcess
   /** Loads the files as they are: it has no proxy, which would probe their targets. */
@@ -144,7 +146,7 @@ describe('configuration files of people', () => {
     return (await response.json()) as ConfigurationReport
   }
 
-  it('answer on each route', async function () {
+  it('serve a request on each of their routes', async function () {
     const others: string[] = []
     let count = 0
     for (const { name, text, environment } of kongFiles(this)) {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { CommandLine, type Ran } from '../../support/cli/command-line.ts'
 
-/** Nothing answers there. */
+/** Nothing listens at this address. */
 const nowhere = { host: '127.0.0.1', port: 13_999, user: 'troop', password: 'x', database: 'troop' }
 
 describe('troop config validate', () => {
@@ -26,7 +26,7 @@ describe('troop config validate', () => {
   const good =
     '_format_version: "3.0"\nservices:\n- name: shop\n  host: shop.example.com\n  routes: [{paths: [/a]}, {paths: [/b]}]\n'
 
-  it('counts what a good file has, from standard input too, without a gateway', async () => {
+  it('counts the entities of a valid file, also from standard input, without a gateway', async () => {
     expect(await validate(['-'], good)).to.deep.equal({
       code: 0,
       stdout: 'stdin is valid: 1 service, 2 routes.\n',
@@ -57,7 +57,7 @@ teams/a.yaml:2: plugin mine: this gateway does not have it
 `)
   })
 
-  it('knows the plugins that the settings name', async () => {
+  it('accepts the custom plugins that are listed in the settings', async () => {
     const module =
       "export default { name: 'mine', priority: 1, perConsumer: false, config: { size: { type: 'number' } }, entities: [], migrations: {}, open() {} }"
     await writeFile(join(line.dir, 'mine.mjs'), module)
@@ -80,7 +80,7 @@ teams/a.yaml:2: plugin mine: this gateway does not have it
     ])
   })
 
-  it('names a file that does not exist, and settings of a node', async () => {
+  it("reports a missing file, and a node's settings file that is passed by mistake", async () => {
     const missing = await validate([join(folder, 'no.yml'), '--json'])
     expect(missing.code).to.equal(1)
     expect(JSON.parse(missing.stdout).errors[0].code).to.equal('file-missing')

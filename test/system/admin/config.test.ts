@@ -62,14 +62,14 @@ describe('configuration files', () => {
     return { code, stdout: shorten(stdout), stderr: shorten(stderr) }
   }
 
-  it('warn of a stream route that the node has no listener for, and keep the exit code', async () => {
+  it('cause a warning, without changing the exit code, if the node has no listener for a stream route', async () => {
     const file = '_format_version: "3.0"\nroutes: [{protocols: [tcp], destinations: [{port: 5432}]}]\n'
     const { code, stderr } = await apply(file, '--dry-run')
     expect(stderr).to.include('add "0.0.0.0:5432" to stream_listen')
     expect(code).to.equal(0)
   })
 
-  it('are applied, and once applied change nothing', async () => {
+  it('are applied, and change nothing when applied again', async () => {
     expect(await apply(first)).to.deep.equal({
       code: 0,
       stdout: `+ service orders      http://orders.test:8080
@@ -88,7 +88,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     })
   })
 
-  it('delete only what someone has agreed to', async () => {
+  it('delete entities only after a confirmation', async () => {
     const plan = `~ service orders      port 8080 -> 8081
 ~ route orders-write  methods + PUT
 
@@ -110,7 +110,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     })
   })
 
-  it('are sent once with --yes, since nobody needs the plan before', async () => {
+  it('are sent only once with --yes, since no plan has to be shown first', async () => {
     const admin = await new Upstream().start()
     const paths: string[] = []
     admin.answer = (request, response) => {
@@ -124,7 +124,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     expect([code, paths.filter((one) => one.startsWith('/config'))]).to.deep.equal([0, ['/config/apply']])
   })
 
-  it('are refused with all errors', async () => {
+  it('are rejected with a list of all their errors', async () => {
     const wrong = second.replace('url:', 'conect_timeout: 5\n  url:').replace('/v1/orders', 'v1/orders')
     const { code, stdout, stderr } = await apply(wrong)
     expect([code, stdout]).to.deep.equal([1, ''])
@@ -139,7 +139,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     })
   })
 
-  it('are applied without what Troop lacks, if someone says so', async () => {
+  it('are applied without their unsupported parts if the user allows it', async () => {
     await apply(second)
     const more = `${second}plugins:\n- name: saml\n- name: opa\n- name: opa\n`
     expect(
@@ -158,7 +158,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     ])
   })
 
-  it('are exported as they can be applied again', async () => {
+  it('are exported in a form that can be applied again', async () => {
     const target = join(line.dir, 'export.yml')
     expect(await line.troop('config', 'export', '-o', target)).to.deep.equal({
       code: 0,
@@ -171,7 +171,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     expect((await apply(text, '--prune')).stdout).to.match(/^Nothing to change\. 2 entities /)
   })
 
-  it('come with settings that a reload reads from the file of the start, and says so', async () => {
+  it('with settings are reloaded from the path used at startup, and the reload prints that path', async () => {
     const other = join(line.dir, 'other.yml')
     await writeFile(other, await readFile(line.configPath))
     expect((await line.run(['reload', '-c', other])).stdout).to.include(
@@ -179,7 +179,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     )
   })
 
-  it('have a history, and are exported and compared as they were', async () => {
+  it('have a history, and can be exported and compared at an earlier position', async () => {
     const { position } = JSON.parse(
       (await apply(second.replace('8081', '8082'), '-m', 'new\nport', '--json')).stdout,
     )
@@ -202,7 +202,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     await apply(second)
   })
 
-  it('name the variables that the environment lacks, and those that are not filled', async () => {
+  it('cause a report of variables that are missing from the environment or are not substituted', async () => {
     const text = second.replace('orders.test', `\${{ env "DECK_HOST" }}`)
     expect((await apply(text)).stderr).to.match(/DECK_HOST/)
     const unfilled = `${second}consumers:\n- username: ann\n  custom_id: $ANN_ID\n`
@@ -214,7 +214,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     expect(warnings).to.have.length(1)
   })
 
-  it('ask on a terminal', async function () {
+  it('prompt on a terminal before they delete entities', async function () {
     if (process.platform !== 'linux') this.skip()
     await writeFile(path, `${second}- name: more\n  host: more.test\n`)
     const { stdout, code } = await line.onTerminal('config', 'apply', path, '--yes')
@@ -230,7 +230,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     expect(await answered('y')).to.deep.equal([0, 'On 1 of 1 nodes'])
   })
 
-  it('are taken back by the command that the apply prints, which opens nothing unasked', async () => {
+  it('are undone by the command that the apply prints, which opens no route without permission', async () => {
     await writeFile(path, '_format_version: "3.0"\nplugins: [{ name: key-auth }]\n')
     const applied = await line.troop('config', 'apply', path, '--yes')
     const [, position = ''] = /To take it back: .* undo (\d+) -c \S+\n$/.exec(applied.stdout) ?? []
@@ -257,7 +257,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     const [service, wrong] = [new Upstream(), new Upstream()]
     let proxy: string
 
-    /** Each test has a route of its own, since the requests of the minutes before count. */
+    /** Each test has a route of its own, since the requests of the preceding minutes count. */
     const fileOf = (name: string, changed: JsonObject = {}) =>
       JSON.stringify({
         _format_version: '3.0',
@@ -292,7 +292,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     })
     after(() => Promise.all([service.stop(), wrong.stop()]))
 
-    it('are undone after a wrong port, with the figures', async () => {
+    it('are undone after a change to a wrong port, and the output shows the error statistics', async () => {
       const { code, stderr } = await watch('port', { url: wrong.url }, '--watch', '10m')
       expect([code, await statusOf('port')]).to.deep.equal([5, 200])
       expect(stderr).to.match(
@@ -300,7 +300,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
       )
     })
 
-    it('are undone after the deletion of a route in use, and say so in one JSON value', async () => {
+    it('are undone after the deletion of a route in use, and this is reported as one JSON value', async () => {
       const { code, stdout } = await watch('gone', { routes: [] }, '--watch', '10m', '--json')
       expect([code, await statusOf('gone')]).to.deep.equal([5, 200])
       expect(JSON.parse(stdout)).to.nested.include({
@@ -311,7 +311,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
       })
     })
 
-    it('keep a guard that refuses everyone, unless --allow-opening is given', async () => {
+    it('are not undone if they added a security plugin that rejects everyone, unless --allow-opening is given', async () => {
       const guarded = { plugins: [{ name: 'key-auth' }] }
       const { code, stderr } = await watch('locked', guarded, '--watch', '10m')
       expect([code, await statusOf('locked')]).to.deep.equal([6, 401])
@@ -322,7 +322,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
       expect([allowed.code, await statusOf('opened')]).to.deep.equal([5, 200])
     })
 
-    it('keep the revocation of a client certificate, although its client goes on calling', async function () {
+    it('keep the revocation of a client certificate, although its client keeps sending requests', async function () {
       requireProgram(this, 'openssl')
       const issuing = new OpensslIssuer()
       const by = issuing.authority('tills')
@@ -358,7 +358,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
       )
     })
 
-    it('stay if they are harmless', async () => {
+    it('stay applied if they are harmless', async () => {
       const { code, stdout } = await watch('harmless', { retries: 2 }, '--watch', '1s', '--json')
       const { outcome, undo } = JSON.parse(stdout).watch
       // A busy machine sends too few requests in a second.
@@ -366,7 +366,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
       expect([code, undo]).to.deep.equal([0, null])
     })
 
-    it('are not sent to a node that has no figures', async () => {
+    it('are not sent to a node that provides no traffic statistics', async () => {
       const admin = await new Upstream().start()
       admin.answer = (_, response) => response.writeHead(404).end('{"message":"Not found"}')
       const flags = ['--yes', '--watch', '10m', '--admin', admin.url]
@@ -375,7 +375,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
       expect(stderr).to.match(/^× nothing was changed: .* does not provide the statistics for --watch\n/)
     })
 
-    it('stay after Ctrl-C', async () => {
+    it('stay applied after Ctrl-C', async () => {
       await writeFile(path, fileOf('stopped', { url: wrong.url }))
       const words = ['config', 'apply', path, '--tags', 'stopped', '--watch', '10m']
       const { code, stderr } = await line.interruptAt('Watching', ...words)

@@ -74,7 +74,7 @@ describe('ending open requests on all nodes @slow', () => {
     return { ending }
   }
 
-  it('ends the streams of a deleted consumer by its name, also from before a reload, and logs the caller', async () => {
+  it('ends the streams of a deleted consumer by its name, including streams from before a reload, and logs the caller', async () => {
     await addConsumer('alice')
     const streams = await Promise.all([one, one, one, one, two].map((node) => stream(node, 'alice')))
     await two.configure({ proxy: { ...settings.proxy, read_timeout: '500s' } })
@@ -88,7 +88,7 @@ describe('ending open requests on all nodes @slow', () => {
     await two.logged(/alice.*GET \/events.* 200 /)
   })
 
-  it('ends the streams of a deleted consumer of APIs, by its name and by its id', async () => {
+  it('ends the streams of a deleted Kong 0.8 consumer, by its name and by its id', async () => {
     await write('POST', '/apis', { name: 'old', request_path: '/old', upstream_url: url }, one.ask)
     await write('POST', '/apis/old/plugins', { name: 'key-auth' }, one.ask)
     for (const byId of [false, true]) {
@@ -115,7 +115,7 @@ describe('ending open requests on all nodes @slow', () => {
     expect((await failed)[0].code).to.equal('ECONNRESET')
   })
 
-  it('refuses typing errors and a read token', async () => {
+  it('rejects mistyped arguments and a read-only token', async () => {
     const { code, stderr } = await troop('route', 'evnts')
     expect(code).to.equal(1)
     expect(stderr).to.include('the route evnts was not found on the gateway or in its log')
@@ -125,7 +125,7 @@ describe('ending open requests on all nodes @slow', () => {
     expect((await end({ route: 'events' }, asReader)).status).to.equal(403)
   })
 
-  it('names a node whose worker blocks', async () => {
+  it('reports a node whose worker is blocked', async () => {
     const [plugin, flag] = [join(two.dir, 'block.mjs'), join(two.dir, 'blocked')]
     await writeFile(
       plugin,
@@ -156,7 +156,7 @@ describe('ending open requests on all nodes @slow', () => {
     expect(body.lagging[0]).to.include(two.clusterAddress)
   })
 
-  it('names a node that hangs, with exit code 3', async () => {
+  it('reports a node that hangs, with exit code 3', async () => {
     const { body } = await two.ask('GET', '/cluster', undefined, asReader)
     const { name } = body.data.find(({ address }: JsonObject) => address === two.clusterAddress)
     two.signal('SIGSTOP')

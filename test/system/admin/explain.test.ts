@@ -1,4 +1,5 @@
-// What a whole node says about requests, to clients of its Admin API and on the command line.
+// Tests `explain`, which predicts how a request would be handled, on a real node: through the Admin API and
+// the command line.
 
 import { expect } from 'chai'
 import type { RequestExplanation } from '../../../src/reports/request-explanation.ts'
@@ -36,7 +37,7 @@ describe('explain', () => {
     return await fetch(admin + path, { method: 'POST', headers, body: JSON.stringify(body) })
   }
 
-  it('is answered by the Admin API', async () => {
+  it('is available through the Admin API', async () => {
     const response = await post('/explain', { url: 'https://api.example.com/v1/orders/7' })
     expect(response.status).to.equal(200)
     const { outcome, route, url, reason } = (await response.json()) as RequestExplanation
@@ -48,7 +49,7 @@ describe('explain', () => {
     ])
   })
 
-  it('foresees the redirect of openid-connect, and leaves the outcome for a token unknown', async () => {
+  it('predicts the redirect of openid-connect, and leaves the outcome for a token unknown', async () => {
     const issuer = 'https://issuer.test'
     await post('/services/orders/routes', { name: 'signed-in', hosts: ['wiki.test'] })
     const config = { issuer, client_id: 'gateway' }
@@ -67,7 +68,7 @@ describe('explain', () => {
     await fetch(`${admin}/routes/signed-in`, { method: 'DELETE' })
   })
 
-  it('tells why the last requests of a route got 502', async () => {
+  it('reports why the last requests of a route got 502', async () => {
     const address = `127.0.0.1:${await freePort()}`
     await post('/services', { name: 'dead', url: `http://${address}`, retries: 0 })
     await post('/services/dead/routes', { name: 'dead', paths: ['/dead'] })
@@ -86,7 +87,7 @@ describe('explain', () => {
     expect((await post('/explain', { url: 'http://x', consumer: username })).status).to.equal(200)
   })
 
-  it('refuses questions that no request could be', async () => {
+  it('rejects input that does not describe a valid request', async () => {
     const answer = async (body: object) => {
       const response = await post('/explain', body)
       return [response.status, await response.json()]
@@ -107,7 +108,7 @@ describe('explain', () => {
     ])
   })
 
-  it('is a command, which also stands before curl', async () => {
+  it('works as a command, also as a prefix to a curl command line', async () => {
     const url = 'https://api.example.com/v1/orders/7'
     const plain = await line.troop('explain', url)
     expect(plain).to.deep.equal({
@@ -134,7 +135,7 @@ Came close
     })
   })
 
-  it('tells what is wrong with the command, as JSON too', async () => {
+  it('reports invalid command arguments, also as JSON', async () => {
     const { code, stdout, stderr } = await line.troop('explain', 'api.example.com/a b')
     expect([code, stdout]).to.deep.equal([1, ''])
     expect(stderr).to.equal(
@@ -147,7 +148,7 @@ Came close
     expect(unknown.stderr).to.match(/^× .*there is no consumer nobody\n/)
   })
 
-  it('asks plugins what they would answer, and counts nothing', async () => {
+  it('reports how plugins would respond, without counting the request', async () => {
     await post('/services/orders/routes', { name: 'orders-write', paths: ['/v1/orders'], methods: ['POST'] })
     await post('/services/orders/plugins', { name: 'key-auth' })
     await post('/services/orders/plugins', { name: 'rate-limiting', config: { minute: 900 } })

@@ -17,7 +17,7 @@ describe('services and routes of a cluster', () => {
   })
   after(() => group?.remove())
 
-  /** Writes through the nodes in turn. */
+  /** Writes through the nodes in round-robin order. */
   async function write(turn: number, method: string, path: string, body?: JsonObject): Promise<JsonObject> {
     const node = group.nodes[turn % group.nodes.length]
     const response = await fetch(`${node?.gatewayAdmin}${path}`, {
@@ -59,7 +59,7 @@ describe('services and routes of a cluster', () => {
       return `127.0.0.1:${port}`
     }
 
-    /** As a deployment does it: at once, whatever is still open. */
+    /** Restarts a target as a deployment does: immediately, even if requests are open. */
     async function restart(target: string): Promise<void> {
       const port = Number(target.split(':')[1])
       const server = servers.find((one) => (one.address() as AddressInfo | null)?.port === port) as Server
@@ -109,7 +109,7 @@ describe('services and routes of a cluster', () => {
       expect(sent).to.be.above(100)
     })
 
-    it('hold a verdict by hand on every node, and on one that starts later', async () => {
+    it('keep a manual health override on every node, including one that starts later', async () => {
       const target = await serve(await freePort())
       await write(0, 'POST', '/upstreams', {
         name: 'marked',

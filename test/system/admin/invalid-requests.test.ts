@@ -82,7 +82,7 @@ describe('invalid requests on a data plane @slow', () => {
     expect(text + JSON.stringify(tail.events)).to.not.include('my-secret')
   })
 
-  it('follow a document of 2 MiB through an apply, an export and an undo', async () => {
+  it('are validated against a 2 MiB OpenAPI document through an apply, an export and an undo', async () => {
     const large = paymentsDocument({ amount: 'string', bytes: 2 * 2 ** 20 })
     const statusOfText = async () => (await postPayment(dataPlane, '/strict', 'five')).status
     const plan = await apply([serviceOf('strict', { api_spec: large })], '--show-secrets')

@@ -1,4 +1,4 @@
-// Admin jobs beside many consumers. The node and the commands share one memory limit.
+// Admin jobs on a database with many consumers. The node and the commands share one memory limit.
 import { createReadStream } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -20,7 +20,7 @@ const filesOf = (consumers: readonly JsonObject[]) => [
 ]
 
 for (const size of sizes)
-  describe(`jobs beside ${size.consumers} consumers in ${size.limitMb} MB`, function () {
+  describe(`admin jobs with ${size.consumers} consumers in ${size.limitMb} MB`, function () {
     this.timeout(3_600_000)
     const releases = new AsyncDisposableStack()
     let node: CrowdedNode
@@ -76,7 +76,7 @@ for (const size of sizes)
       expect(await countExported('--tags', 'team')).to.deep.equal([10, 10, 10])
     })
 
-    it('applies a file that needs a process of its own', async () => {
+    it('applies a file that needs a child process', async () => {
       const consumers = Array.from({ length: 1000 }, (_, i) => ({
         username: `caller-${i + 100}`,
         custom_id: `id-${i}`,
@@ -98,16 +98,16 @@ for (const size of sizes)
         expect((await ask(path)).body, path).to.include({ total })
     })
 
-    it('exports all of them', async () => {
+    it('exports all consumers', async () => {
       expect(await countExported()).to.deep.equal(all)
     })
 
-    it('exports all of them right after it has served them', async () => {
+    it('exports all consumers right after serving their requests', async () => {
       await node.serveCallers(Math.min(size.consumers, 100_000))
       expect(await countExported()).to.deep.equal(all)
     })
 
-    it('verifies the local copy and the full caches, with a timeout that is shorter than the whole', async () => {
+    it('verifies the local copy and the full caches, with a timeout that is shorter than the entire verification', async () => {
       const { stdout } = await node.troop('cluster', 'verify', '--timeout', '5s')
       const compared = /(\d+) entities of its local copy at change \d+: all right$/m.exec(stdout)
       expect(Number(compared?.[1]), stdout).to.be.at.least(3 * size.consumers)
@@ -123,11 +123,11 @@ for (const size of sizes)
       expect(await countExported('--copy')).to.deep.equal(all.map((count) => count - 1))
     })
 
-    it('has had no process killed', () => {
+    it('runs all these jobs without an out-of-memory kill', () => {
       expect(node.group.kills).to.equal(0)
     })
 
-    it('says what to do if a job runs out of memory, and serves on', async () => {
+    it('suggests a remedy if a job runs out of memory, and keeps serving', async () => {
       const files = filesOf([{ username: 'last' }])
       const { status, body } = await node.process.askGateway('POST', '/config/apply', { files, prune: true })
       expect(status).to.equal(503)
@@ -143,7 +143,7 @@ for (const { consumers, limitMb } of sizes)
   describe(`an import of ${consumers} consumers from Kong in ${limitMb} MB`, function () {
     this.timeout(3_600_000)
 
-    it('reaches the node that runs beside the command', async function () {
+    it('is applied by the running node that shares the memory limit with the command', async function () {
       requireMemoryLimits(this)
       await using releases = new AsyncDisposableStack()
       const kong = releases.adopt(await kongDatabase('3.9'), (one) => one.drop())

@@ -1,5 +1,5 @@
-// The reports of a control plane with a data plane, held against its /openapi.json. The tests build on each
-// other, and the last one counts the members that they have seen.
+// The reports of a control plane with a data plane, validated against its /openapi.json. The tests build on
+// each other, and the last one counts the members that they have seen.
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { expect } from 'chai'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
@@ -16,7 +16,7 @@ import { eventually, inTime } from '../../support/wait.ts'
 const key = testKey('reports')
 const redirectUri = 'https://admin.example.com/troop/'
 
-/** These members need a state that this file does not bring about. */
+/** These members need a state that this file does not create. */
 const rareMembers = Object.values({
   'an outage of Postgres': ['condition', 'reason', 'degraded', 'sponsor'],
   'an overload, or a slow or failed service': ['crowded_by', 'slow', 'overdue', 'diverted'],
@@ -91,7 +91,7 @@ describe('the reports in /openapi.json', () => {
     }
   }
 
-  it('are valid OpenAPI, and leave room for the members of later versions', async () => {
+  it('are valid OpenAPI, and allow additional members from later versions', async () => {
     expect(await new Validator().validate(structuredClone(document))).to.deep.equal({ valid: true })
     const responses = Object.values(document.paths).flatMap((path) =>
       Object.values(path).map((one) => one.responses),
@@ -99,7 +99,7 @@ describe('the reports in /openapi.json', () => {
     expect(JSON.stringify(responses).includes('"additionalProperties":false')).to.equal(false)
   })
 
-  it('do not fit a response with an undeclared, a missing or a mistyped member', async () => {
+  it('do not match a response with an undeclared, a missing or a mistyped member', async () => {
     const workers = { running: 'one', wanted: 1, idle: 0 }
     expect(
       checker.findFaults('GET /health', 200, { ...(await check('GET /health')), workers }),
@@ -110,7 +110,7 @@ describe('the reports in /openapi.json', () => {
     ])
   })
 
-  it('describe plans, applies and exports, and their refusals', async () => {
+  it('describe plans, applies and exports, and their rejections', async () => {
     const services = [{ name: 'first', url: planes.group.upstream.url, routes: [{ paths: ['/first'] }] }]
     await check('POST /config', { _format_version: '3.0', services }, 201)
     const files = filesOf(await shopFile(), { list_routes: true, message: 'open the shop' })
@@ -149,7 +149,7 @@ describe('the reports in /openapi.json', () => {
     await check('GET /cluster/events?size=1')
   })
 
-  it('describe traffic, refused requests and targets', async () => {
+  it('describe traffic, rejected requests and targets', async () => {
     for (const path of ['/shop?apikey=right', '/shop', '/trial', '/trial', '/other'])
       await dataPlane.call(path)
     const targets = `GET /cluster/targets?upstream=${await idOf('/upstreams/pool')}`
@@ -179,7 +179,7 @@ describe('the reports in /openapi.json', () => {
     expect((await runs).map(({ shadow }) => shadow.outcome)).to.have.members(['stopped', 'inconclusive'])
   })
 
-  it('describe open requests and their end', async () => {
+  it('describe open requests and their termination', async () => {
     const arrived = Promise.withResolvers<void>()
     planes.group.upstream.answer = () => arrived.resolve()
     const ended = Promise.allSettled([dataPlane.call('/shop?apikey=right')])
@@ -190,7 +190,7 @@ describe('the reports in /openapi.json', () => {
     await check('GET /cluster/refusals')
   })
 
-  it('describe explanations', async () => {
+  it('describe the results of explain', async () => {
     await check('POST /explain', { url: 'http://shop.test/shop/orders', consumer: 'bob' })
     await check('POST /explain', { url: 'http://shop.test/shop', headers: { apikey: 'wrong' } })
     await check('POST /explain', { url: 'HTTP://shop.test/other' })
@@ -262,7 +262,7 @@ describe('the reports in /openapi.json', () => {
     await check('DELETE /cluster/nodes?status=failed')
   })
 
-  it('were all asked for, and had all their members', () => {
+  it('were all requested by the tests above, and each declared member appeared', () => {
     const unseen = checker.unseen.filter((name) => !rareMembers.includes(name))
     expect({ unasked: checker.unasked, unseen }).to.deep.equal({ unasked: [], unseen: [] })
   })

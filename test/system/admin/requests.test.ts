@@ -12,7 +12,7 @@ import { requireProgram } from '../../support/programs/program.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-describe('the requests of a cluster', () => {
+describe('the reports of failed and live requests in a cluster', () => {
   let group: NodeGroup
   let line: CommandLine
   let nodes: [NodeProcess, NodeProcess, NodeProcess]
@@ -58,7 +58,7 @@ describe('the requests of a cluster', () => {
   })
   after(() => line?.remove())
 
-  it('gives target and reason of 12 failures among 600 requests, after 10,000 that got 404', async () => {
+  it('report the target and reason of 12 failures among 600 requests, after 10,000 that got 404', async () => {
     const failed: [id: string, node: number][] = []
     for (let i = 0; i < 600; i++) {
       const path = `/orders/${i}${i % 50 === 0 ? '/fails' : ''}`
@@ -108,7 +108,7 @@ describe('the requests of a cluster', () => {
     expect(explanation.stdout).to.include('12 requests to this route failed')
   })
 
-  it('says that it lacks a request, a route or a node, and refuses a wrong filter', async () => {
+  it('report an unknown request, route or node, and reject an invalid filter', async () => {
     const { code, stderr } = await troop('failures', 'f'.repeat(32))
     expect([code, stderr.split('\n')[0]]).to.deep.equal([
       1,
@@ -123,7 +123,7 @@ describe('the requests of a cluster', () => {
         expect((await nodes[0].askGateway('GET', `/cluster/${path}`)).status, path).to.equal(Number(status))
   })
 
-  it('shows each request that fits once, with its node', async () => {
+  it('show each matching request once, with its node', async () => {
     const [all, narrow] = await Promise.all([
       watch('consumer=anna&service=orders'),
       watch(`route=orders&client=::ffff:127.0.0.1&path=/orders/7&status=2xx&node=${names[1]}`),
@@ -147,12 +147,12 @@ describe('the requests of a cluster', () => {
     expect([...dataOf(all, 'gap'), ...dataOf(narrow, 'gap')]).to.deep.equal([])
   })
 
-  it('finds a path with an umlaut as curl sends it', async () => {
+  it('find a path with an umlaut as curl sends it', async () => {
     await nodes[1].call('/%c3%bcber')
     expect((await read(nodes[0], '/cluster/refusals?path=/über')).data).to.have.lengthOf(1)
   })
 
-  it('shows no position before a complete write for a request that starts after it', async () => {
+  it('never show a position older than a completed write for a request that starts after it', async () => {
     const tail = await watch('path=/after')
     for (let i = 0; i < 10; i++) {
       const position = await post('/consumers', { username: `new-${i}` })
@@ -163,7 +163,7 @@ describe('the requests of a cluster', () => {
       expect(position).to.be.at.least(Number(uri.split('/')[2]))
   })
 
-  it('shows no key, and nothing that a terminal obeys', async () => {
+  it('show no API key and no terminal control characters', async () => {
     const tail = await watch('')
     const headers =
       'apikey: annas-secret\r\nReferer: http://a/?secret\r\nUser-Agent: secret\r\nConnection: close'
@@ -182,7 +182,7 @@ describe('the requests of a cluster', () => {
       .and.not.match(/[^\n -~]/)
   })
 
-  it('shows or counts each request under load', async function () {
+  it('show or count each request under load', async function () {
     requireProgram(this, 'wrk')
     await post('/routes', { name: 'load', paths: ['/load'] })
     await post('/routes/load/plugins', { name: 'request-termination', config: { status_code: 200 } })

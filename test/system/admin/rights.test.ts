@@ -1,4 +1,4 @@
-// Tokens that can only read, on a gateway in which every secret has a marker.
+// Tests read-only tokens, on a gateway in which every secret contains a marker string.
 import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -23,7 +23,7 @@ const unknownId = '00000000-0000-4000-8000-000000000000'
 
 type Api = 'ask' | 'askGateway'
 
-describe('a token that can only read', () => {
+describe('a read-only admin token', () => {
   let group: NodeGroup
   let node: NodeProcess
 
@@ -66,7 +66,8 @@ describe('a token that can only read', () => {
   }
 
   /**
-   * Sends every operation of the API's specification, and returns the answers by `get /services/{services}`.
+   * Sends every operation of the API's specification, and returns the responses, keyed like `get
+   * /services/{services}`.
    */
   async function walk(api: Api): Promise<Map<string, TestResponse[]>> {
     const [writer, reader] = [asking(tokens.write, api), asking(tokens.read, api)]
@@ -131,7 +132,7 @@ describe('a token that can only read', () => {
     })
   }
 
-  it('sees the form of a row, of which the other token sees the secrets', async () => {
+  it("sees a row's structure with masked secrets, while a write token sees the secrets", async () => {
     const { config } = (await read('GET /plugins/log')).body
     expect(config).to.deep.include({
       http_endpoint: '******',
@@ -144,7 +145,7 @@ describe('a token that can only read', () => {
     expect((await read('GET /certificates/shop.test')).body.key).to.equal('******')
   })
 
-  it('sees only the texts of custom plugins that they declare as no secrets', async () => {
+  it('sees only those strings of custom plugins that are declared as not secret', async () => {
     const [token, owners] = ['******', { '******': '******' }]
     const lockers = { token, hook: token, owners, header: 'X-Locker' }
     expect((await read('GET /plugins/lockers')).body.config).to.deep.equal(lockers)
@@ -159,7 +160,7 @@ describe('a token that can only read', () => {
       })
   })
 
-  it('gets no text of a custom plugin from the past or an explanation, unlike the other token if it asks', async () => {
+  it('gets no string of a custom plugin from the history or from explain, unlike a write token that requests secrets', async () => {
     const before = await head()
     const setOwner = (key: string) =>
       write('PATCH /plugins/keyring', { config: { owners: { [key]: 'mira' } } })
@@ -193,12 +194,12 @@ describe('a token that can only read', () => {
     }
   })
 
-  it('is told apart by a header, also if it is among the other tokens too', async () => {
+  it('is identified as read-only by a response header, even if it is also listed as a write token', async () => {
     const rights = async (token: string) => (await asking(token)('GET /health')).headers.get('X-Troop-Rights')
     expect(await Promise.all(Object.values(tokens).map(rights))).to.deep.equal([null, 'read', 'read'])
   })
 
-  it('finds no row by its secret', async () => {
+  it('cannot look up a row by its secret', async () => {
     for (const path of ['/key-auths/K', '/key-auths/K/consumer', '/consumers/mira/key-auth/K']) {
       const status = async (ask: typeof read, key: string) =>
         (await ask(`GET ${path.replace('K', key)}`)).status
@@ -222,7 +223,7 @@ describe('a token that can only read', () => {
     expect((await read('GET /key-auths?sort=key')).status).to.equal(400)
   })
 
-  it('gets an entity tag that does not depend on the secret', async () => {
+  it('gets an ETag that does not depend on the secret', async () => {
     const path = '/consumers/mira/hmac-auth/mira'
     const tags = () =>
       Promise.all([read, write].map(async (ask) => (await ask(`GET ${path}`)).headers.get('ETag')))
@@ -248,7 +249,7 @@ describe('a token that can only read', () => {
     expect(showsSecret(JSON.stringify(emptied))).to.equal(false)
   })
 
-  it('learns nothing about the files of the node from a plan', async () => {
+  it("cannot probe the node's files through a plan", async () => {
     const proto = join(node.dir, 'private.proto')
     await writeFile(proto, marker)
     const file = filesOf({ _format_version: '3.0', plugins: [{ name: 'grpc-web', config: { proto } }] })
@@ -268,7 +269,7 @@ describe('a token that can only read', () => {
     expect(showsSecret(JSON.stringify([named, ofApi]))).to.equal(false)
   })
 
-  it('gets an export that cannot be applied, not even without its mark', async () => {
+  it('gets an export that cannot be applied, not even after its masking marker is removed', async () => {
     const { config: text } = (await read('GET /config')).body
     const refused = await write('POST /config/apply', { files: [{ name: 'kong.yml', text }] })
     expect(refused.body.errors[0].message).to.contain('exported with a read-only token')
@@ -285,7 +286,7 @@ describe('a token that can only read', () => {
     ])
   })
 
-  it('serves troop config export and apply --dry-run, but not an apply', async () => {
+  it('works for troop config export and apply --dry-run, but not for an apply', async () => {
     const path = join(node.dir, 'kong.json')
     await writeFile(
       path,
@@ -310,7 +311,7 @@ describe('a token that can only read', () => {
     expect(refused.stderr).to.contain('403')
   })
 
-  it('reads rows that the other token cannot write back with their masks', async () => {
+  it('gets masked rows that a write token cannot write back as they are', async () => {
     for (const [api, path] of [
       ['askGateway', '/consumers/mira/key-auth'],
       ['ask', '/consumers/mira/key-auth'],

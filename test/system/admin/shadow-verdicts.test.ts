@@ -1,4 +1,4 @@
-// The verdicts of shadow runs on a real node, for everyday changes of a shop's kong.yml.
+// The results of shadow runs on a real node, for everyday changes of a shop's kong.yml.
 import { expect } from 'chai'
 import { parse, stringify } from 'yaml'
 import { shadowReport } from '../../../src/reports/shadow-report.ts'
@@ -16,7 +16,7 @@ import {
   traffic,
 } from '../../support/proxy/shop-changes.ts'
 
-describe('the verdict of a shadow run', () => {
+describe('the result of a shadow run', () => {
   let group: NodeGroup
   let second: Upstream
   let node: NodeProcess
@@ -59,7 +59,7 @@ describe('the verdict of a shadow run', () => {
 
   for (const { name, harm, edit } of mistakes) {
     const strict = harm === 'address' || harm === 'other'
-    it(`stops "${name}"${strict ? ' if it is strict' : ''}`, async () => {
+    it(`blocks "${name}"${strict ? ' if it is strict' : ''}`, async () => {
       const expected = {
         opens: 'guard-changes',
         blocks: 'requests',
@@ -72,7 +72,7 @@ describe('the verdict of a shadow run', () => {
   }
 
   for (const { name, touchesGuard = false, edit } of harmless)
-    it(`passes "${name}"${touchesGuard ? ' if guards may change' : ''}`, async () => {
+    it(`passes "${name}"${touchesGuard ? ' if security plugins may change' : ''}`, async () => {
       expect(await reasonsFor(edit, { allow_guard_changes: touchesGuard })).to.equal('')
     })
 
@@ -86,7 +86,7 @@ describe('the verdict of a shadow run', () => {
     },
   }
   for (const [name, edit] of Object.entries(withoutTargets))
-    it(`stops ${name}, whatever is allowed`, async () => {
+    it(`blocks ${name}, whatever the flags allow`, async () => {
       expect(await reasonsFor(edit, { allow_guard_changes: true, allow_unjudged: true })).to.equal('requests')
     })
 
@@ -99,7 +99,7 @@ describe('the verdict of a shadow run', () => {
       expect([reasons, cloud.requests]).to.deep.equal(['unjudged', 0])
     })
 
-  it('stops a change that closes the route of a cloud function', async () => {
+  it('blocks a change that closes the route of a cloud function', async () => {
     await using resources = new AsyncDisposableStack()
     const cloud = resources.adopt(await new Upstream().start(), (made) => made.stop())
     const azure = { name: 'azure-functions', config: aiAndFunctionConfigs(cloud.port)['azure-functions'] }
@@ -109,7 +109,7 @@ describe('the verdict of a shadow run', () => {
     expect(await reasonsFor(closing, { allow_guard_changes: true })).to.equal('requests')
   })
 
-  it('takes no random ID for a difference', async () => {
+  it('does not treat a random ID as a difference', async () => {
     expect(
       await reasonsFor((file) => Object.assign(service(file, 'cart'), { tags: ['new'] }), {
         strict: true,
@@ -126,7 +126,7 @@ describe('the verdict of a shadow run', () => {
     expect(await reasonsFor(limit({ minute: 500_000 }))).to.equal('')
   })
 
-  it('stops a change that leaves too little healthy weight for the threshold', async () => {
+  it('blocks a change that leaves too little healthy weight for the threshold', async () => {
     const pool =
       (...weights: number[]): Change['edit'] =>
       (file, { first, second, closed }) => {
@@ -155,7 +155,7 @@ describe('the verdict of a shadow run', () => {
     expect((await post('/config/apply', () => undefined)).status).to.equal(200)
   })
 
-  it('stops the removal of the last healthy target', async () => {
+  it('blocks the removal of the last healthy target', async () => {
     const marked = await node.askGateway(
       'PUT',
       `/upstreams/catalog-pool/targets/${new URL(group.upstream.url).host}/unhealthy`,

@@ -95,7 +95,7 @@ describe('a shadow run', () => {
 
   const position = async () => (await hub.askGateway('GET', '/cluster', undefined, admin)).body.head
 
-  it('leaves responses, services, limits, logs and metrics as they are without it', async () => {
+  it('does not affect responses, services, limits, logs or metrics', async () => {
     const path = join(planes.dir, 'requests.log')
     const counting: Edit = (file) =>
       file.plugins.push(
@@ -128,7 +128,7 @@ describe('a shadow run', () => {
     expect((await troop(hub, [], '--yes')).code).to.equal(0)
   })
 
-  it('stops a bad change with the exit code 7, only reports in a dry run, and applies a harmless one', async () => {
+  it('blocks a bad change with the exit code 7, only reports in a dry run, and applies a harmless one', async () => {
     for (const [flag, expected] of [
       ['--yes', 7],
       ['--dry-run', 0],
@@ -147,7 +147,7 @@ describe('a shadow run', () => {
     expect(shadow.not_judged).to.include('new consumer bob')
   })
 
-  it('applies a changed guard only with its own flag', async () => {
+  it('applies a change to a security plugin only with the flag that allows it', async () => {
     const hiding: Edit = (file) =>
       Object.assign(file.services[1].plugins[0], { config: { hide_credentials: true } })
     const run = (...flags: string[]) => withTraffic(troop(hub, [hiding], '--yes', ...flags))
@@ -158,7 +158,7 @@ describe('a shadow run', () => {
     expect([unaccepted.code, strict.code, (await run('--allow-guard-changes')).code]).to.deep.equal([7, 7, 0])
   })
 
-  it('takes a plan of several frames to the data plane', async () => {
+  it('sends a plan that spans several frames to the data plane', async () => {
     const routes = Array.from({ length: 2500 }, (_, i) => ({ name: `r${i}`, paths: [`/r${i}/`] }))
     const { answered, groups, idle_routes } = await withTraffic(
       shadow((file) => file.services[2].routes.push(...routes), mistakes.range),
@@ -166,7 +166,7 @@ describe('a shadow run', () => {
     expect([answered, groups[0]?.after.status, idle_routes.length]).to.deep.equal([2, 403, 2500])
   })
 
-  it('refuses a read token, an apply, and a time out of range', async () => {
+  it('rejects a read-only token, an apply in the same request, and a duration out of range', async () => {
     const answers = await Promise.all([
       post('/config/plan', [], { shadow_ms: 1000 }, { authorization: 'Bearer reader' }),
       post('/config/apply', [], { shadow_ms: 1000 }),
@@ -175,7 +175,7 @@ describe('a shadow run', () => {
     expect(answers.map(({ status }) => status)).to.deep.equal([403, 400, 400])
   })
 
-  it("has one run at a time, which ends with its caller's connection", async () => {
+  it('runs only once at a time, and ends when its caller disconnects', async () => {
     const leaving = new AbortController()
     await fetch(`${hub.gatewayAdmin}/config/plan`, {
       method: 'POST',
@@ -207,7 +207,7 @@ describe('a shadow run', () => {
     ],
     ['keyName', ['refused orders key-auth']],
   ] as const)
-    it(`finds the mistake "${name}" beside wrk`, async function () {
+    it(`finds the mistake "${name}" under load from wrk`, async function () {
       const wrk = spawn(requireProgram(this, 'wrk'), ['-t1', '-c2', '-d10m', `${edge.proxy}/load`])
       try {
         const { outcome, groups, unanswered } = await withTraffic(shadow(mistakes[name]))

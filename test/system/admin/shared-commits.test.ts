@@ -1,5 +1,5 @@
 // One node gets random writes at once, so that they share commits. Another node, with a database of its own,
-// gets them one by one in the order of their positions. Nobody may be able to tell the two apart.
+// gets them one by one in the order of their positions. The results must be indistinguishable.
 import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'
 import type { Row } from '../../../src/base/json.ts'
@@ -15,13 +15,13 @@ import type { NodeProcess } from '../../support/node/node-process.ts'
 
 const rounds = 50
 
-/** Each request of a round has a user of its own, so its author finds it in the log. */
+/** Each request of a round has a user of its own, so the author identifies it in the log. */
 const users = Array.from({ length: 16 }, (_, i) => ({
   name: `user-${i}`,
   roles: i === 15 ? 'read-only' : i > 11 ? 'consumer-admin' : 'admin',
 }))
 
-/** Records the transaction of each shared write, and refuses all changes while `trial` has a row. */
+/** Records the transaction of each shared write, and rejects all changes while `trial` has a row. */
 const watchTheLog = `
   create table trial (); create table shared (first bigint, id xid8);
   create function watch() returns trigger language plpgsql as $$ begin
@@ -119,7 +119,7 @@ describe('writes that share commits', () => {
     ['without a keyring', []],
     ['with a keyring', [testKey('shared').text]],
   ] as [string, string[]][])
-    it(`have the answers, rows, authors and histories of the same writes one by one, ${title}`, async () => {
+    it(`produce the same responses, rows, authors and histories as when they run one by one, ${title}`, async () => {
       await using releases = new AsyncDisposableStack()
       const [together, apart] = [await Gateway.start(keys, releases), await Gateway.start(keys, releases)]
       const random = chanceFor(keys.length, 'writes')
@@ -154,7 +154,8 @@ function drawRound(random: Random, filled: string | undefined): DrawnWrite[] {
 }
 
 /**
- * A request that has changed nothing has no position. It must get the same answer at some point of its round.
+ * A request that has changed nothing has no position. It must get the same response at some point of its
+ * round.
  */
 async function compareRound(
   writes: readonly DrawnWrite[],

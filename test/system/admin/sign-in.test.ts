@@ -47,7 +47,7 @@ describe('a node with admin_gui_auth', () => {
   })
   after(() => resources.release())
 
-  it('has its redirect URI printed by troop check, and not its secret', async () => {
+  it('has its redirect URI printed by troop check, but not its client secret', async () => {
     const { stdout } = await line.run(['check', '-c', node.configPath])
     expect(stdout).to.include(`Register this redirect URI at the issuer: ${redirectUri}`)
     const report = (await line.run(['check', '--json', '-c', node.configPath])).stdout
@@ -55,14 +55,14 @@ describe('a node with admin_gui_auth', () => {
     expect(stdout + report).not.to.include('hush')
   })
 
-  it("takes the page at the redirect URI for its own, and has no sign-in on Kong 0.8's API", async () => {
+  it('treats the origin of the redirect URI as its own, and offers no sign-in on the Kong 0.8 Admin API', async () => {
     const headers = ['Host', 'admin.example.com', 'Origin', 'https://admin.example.com']
     expect((await ask(Number(new URL(node.gatewayAdmin).port), '/auth', { headers })).status).to.equal(200)
     const old = await node.ask('GET', '/auth')
     expect([old.status, old.headers.get('www-authenticate')]).to.deep.equal([401, 'Bearer realm="troop"'])
   })
 
-  it("follows a new secret in the file, and keeps the issuer's documents", async () => {
+  it('picks up a new secret from the file, and keeps the cached documents of the issuer', async () => {
     expect((await signIn()).status).to.equal(201)
     await writeConf('hush-second')
     await node.logged(/secrets read again/)
@@ -74,7 +74,7 @@ describe('a node with admin_gui_auth', () => {
     expect(node.output).not.to.include('hush')
   })
 
-  it('stops although its calls to the issuer have failed', async () => {
+  it('shuts down although its calls to the issuer have failed', async () => {
     issuer.answers.token = [503, {}]
     expect([(await signIn()).status, (await signIn()).status]).to.deep.equal([503, 503])
     node.signal('SIGTERM')

@@ -5,21 +5,21 @@ import { chanceFor } from '../../simulation/chance.ts'
 import { checkOutRelease } from '../../support/node/released-checkout.ts'
 import { requireNamespaces } from '../../support/programs/namespaces.ts'
 import { requireProgram } from '../../support/programs/program.ts'
+import { type CheckResult, checkHistory } from './checker.ts'
 import { Clients } from './clients.ts'
 import { Day } from './day.ts'
 import { Fleet } from './fleet.ts'
 import type { Call } from './history.ts'
-import { judge, type Verdict } from './judge.ts'
 
 const seed = Number(process.env.TEST_SEED ?? 1)
 const commit = process.env.TEST_RELEASE
 
 describe(`a day of autoscaling with the seed ${seed}`, function () {
-  // The judge needs a day that is shorter than `cluster.ttl_on_failure`, which is an hour.
+  // The checker needs a day that is shorter than `cluster.ttl_on_failure`, which is an hour.
   this.timeout(20 * 60_000)
   const resources = new AsyncDisposableStack()
   let day: Day
-  let verdict: Verdict
+  let verdict: CheckResult
 
   before(async function () {
     requireNamespaces(this)
@@ -35,12 +35,12 @@ describe(`a day of autoscaling with the seed ${seed}`, function () {
     }
     day = new Day(fleet, clients, chanceFor(seed, 'events'), report)
     await day.run()
-    verdict = judge(clients.history, await clients.readEnding())
+    verdict = checkHistory(clients.history, await clients.readEnding())
     report(JSON.stringify(verdict.counts))
   })
   after(() => resources.disposeAsync())
 
-  it('lets no node accept a revoked key unless the response named it, or it is removed and away', () => {
+  it('lets no node accept a revoked key unless the response listed it as lagging, or it was removed and is unreachable', () => {
     expect(summarize(verdict.broken)).to.deep.equal([])
   })
 
@@ -53,11 +53,11 @@ describe(`a day of autoscaling with the seed ${seed}`, function () {
     expect(summarize(verdict.diverged)).to.deep.equal([])
   })
 
-  it('confirms most writes without naming a node', () => {
+  it('confirms most writes without listing a node as lagging', () => {
     expect(verdict.counts.namingNoNode).to.be.above(verdict.counts.writes / 2)
   })
 
-  it('sees revoked keys pass on named and on removed nodes, which shows that the cuts are real', () => {
+  it('sees revoked keys accepted on lagging and removed nodes, which proves that the network partitions work', () => {
     expect(verdict.counts.passedOnNamed).to.be.above(0)
     expect(verdict.counts.passedOnRemoved).to.be.above(0)
   })

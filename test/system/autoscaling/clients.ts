@@ -8,15 +8,15 @@ import { filesOf, tokenHeader } from '../../support/admin/users.ts'
 import { send, type TestResponse } from '../../support/node/node-process.ts'
 import { until } from '../../support/wait.ts'
 import { adminToken, type Fleet, type Machine, ports } from './fleet.ts'
-import type { Call, Ending, Exchange, History, Probe } from './history.ts'
+import type { Call, Exchange, FinalState, History, Probe } from './history.ts'
 
-/** More than 10,000 remain after the revocations of a day. */
+/** More than 10,000 keys remain after the revocations of a day. */
 const initialKeys = Array.from({ length: 12_000 }, (_, n) => `key-${n}`)
 const keysPerConsumer = 100
 /** These pauses leave most of two cores to the nodes. */
 const writePauseMs = 200
 const watchPauseMs = 400
-/** A node that returns is most likely to lack one of so many latest writes. */
+/** A node that returns is most likely to lack one of this many recent writes. */
 const recentWrites = 40
 
 export class Clients {
@@ -60,7 +60,7 @@ export class Clients {
     await Promise.all(this.#pending)
   }
 
-  /** Waits for so many further writes. A day is paced by them, so a slow machine tests no less. */
+  /** Waits for this many more writes. A day is paced by them, so a slow machine tests no less. */
   untilWrites(count: number): Promise<void> {
     const total = this.history.writes.length + count
     return until(() => this.history.writes.length >= total)
@@ -88,7 +88,7 @@ export class Clients {
   }
 
   /** Lists all keys. Tries each written key on each machine, and one key of each consumer. */
-  async readEnding(): Promise<Ending> {
+  async readEnding(): Promise<FinalState> {
     const sample = initialKeys.filter((_, n) => n % keysPerConsumer === 0)
     const calls: Call[] = []
     for (const key of [...this.history.writes.map(({ key }) => key), ...sample])

@@ -5,12 +5,12 @@ import type { Random } from '../../../src/base/random.ts'
 import { pick, whole } from '../../simulation/chance.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { lastLines, retryUntil, runningNodes, until } from '../../support/wait.ts'
+import { lacksKey } from './checker.ts'
 import type { Clients } from './clients.ts'
 import type { Fleet, Machine, Role } from './fleet.ts'
 import type { Probe } from './history.ts'
-import { lacksKey } from './judge.ts'
 
-/** The numbers of writes while a node is away and counted, and in each other phase. */
+/** The numbers of writes while a node is unreachable but still registered, and in each other phase. */
 const writesInFault = 4
 const writesInCalm = 15
 /** The autoscaler gives up a machine after this time. */
@@ -18,7 +18,7 @@ const recoveryMsMax = 120_000
 const probePauseMs = 250
 
 export class Day {
-  /** The machines that did not recover. The day goes on without them, so that all gates get judged. */
+  /** The machines that did not recover. The day continues without them, so that all checks still run. */
   readonly givenUp: string[] = []
   readonly #fleet: Fleet
   readonly #clients: Clients
@@ -189,7 +189,7 @@ export class Day {
     await Promise.all([...this.#fleet.machines].map((machine) => this.#untilCurrent(machine)))
   }
 
-  /** Waits until the node is ready, and claims all changes up to now. */
+  /** Waits until the node is ready, and reports that it has all changes up to now. */
   #untilCurrent(machine: Machine): Promise<void> {
     const startedAt = systemClock.monotonic()
     return this.#untilHealth(machine, 'catch up', ({ sentAt, health }) => {

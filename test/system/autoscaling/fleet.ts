@@ -1,4 +1,5 @@
-// Machines with a network namespace and a host name each, their Postgres, and nginx before the Admin APIs.
+// Machines with a network namespace and a host name each, their Postgres, and nginx in front of the Admin
+// APIs.
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -36,7 +37,7 @@ export const adminToken = 'the-token-of-a-day-of-autoscaling'
 const controlPlanePlaces = [0, 1]
 /** No address is used twice, so a response always has one possible sender. */
 const machinesMax = 30
-/** Each write waits so long for a node that has just been cut off. */
+/** Each write waits this long for a node that has just been cut off. */
 const cluster = { ...patientCluster, ack_timeout: '2s' }
 
 export class Fleet {
@@ -72,7 +73,7 @@ export class Fleet {
     return [...this.machines].filter(({ role }) => roles.includes(role))
   }
 
-  /** Makes a machine, from the image if there is one. Its node is not launched. */
+  /** Creates a machine, from the image if there is one. Its node is not launched. */
   async add(role: Role): Promise<Machine> {
     const { network, how } = this.#site
     const place = this.#made++
@@ -148,7 +149,9 @@ export class Fleet {
   }
 }
 
-/** nginx keeps its default buffers and retries. With `max_fails`, it would shun a restarted node for 10 s. */
+/**
+ * nginx keeps its default buffers and retries. With `max_fails`, it would avoid a restarted node for 10 s.
+ */
 function balancerOf(network: NodeNetwork, port: number): string {
   const servers = controlPlanePlaces.map(
     (place) => `server ${network.addressOf(place)}:${ports.admin} max_fails=0;`,

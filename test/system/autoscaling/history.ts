@@ -47,7 +47,7 @@ export interface History {
 }
 
 /** The state after the last repair and the last write. */
-export interface Ending {
+export interface FinalState {
   /** The keys that existed before the first write. */
   readonly initialKeys: readonly string[]
   /** The keys that the Admin API lists. */

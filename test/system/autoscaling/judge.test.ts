@@ -1,9 +1,9 @@
 // The checker of test/system/autoscaling, on histories that are written by hand.
 import { expect } from 'chai'
-import type { Call, Ending, History, Probe, Write } from './history.ts'
-import { judge } from './judge.ts'
+import { checkHistory } from './checker.ts'
+import type { Call, FinalState, History, Probe, Write } from './history.ts'
 
-describe('the judge of a day of autoscaling', () => {
+describe('the consistency checker of the autoscaling test', () => {
   const at = (second: number, status = 200) => ({
     sentAt: second * 1000,
     endedAt: second * 1000 + 10,
@@ -18,34 +18,34 @@ describe('the judge of a day of autoscaling', () => {
     host,
     health: { freshness, datastore: { reachable: true } },
   })
-  const verdictOn = (history: Partial<History>, ending: Partial<Ending> = {}) =>
-    judge(
+  const verdictOn = (history: Partial<History>, ending: Partial<FinalState> = {}) =>
+    checkHistory(
       { writes: [revocation], calls: [call], removals: [], probes: [], ...history },
       { initialKeys: [], storedKeys: new Set(), calls: [], ...ending },
     )
   const isBroken = (history: Partial<History>) => verdictOn(history).broken.length > 0
 
-  it('finds a key that passes after its revocation was confirmed', () => {
+  it('finds a key that is accepted after its revocation was confirmed', () => {
     expect(verdictOn({}).broken).to.deep.equal([call])
     expect(isBroken({ calls: [{ ...call, status: 503 }] })).to.equal(false)
     expect(isBroken({ calls: [{ ...call, sentAt: revocation.endedAt - 1 }] })).to.equal(false)
     expect(isBroken({ writes: [{ ...revocation, status: 502 }] })).to.equal(false)
   })
 
-  it('excuses a node that the response names, or may have left out', () => {
+  it('tolerates a stale node that the response lists as lagging, or may have omitted from a truncated list', () => {
     const items = ['gw-1_data-plane_0a', '7 more', 'gw-10_data-plane_0a']
     const results = items.map((item) => isBroken({ writes: [{ ...revocation, lagging: [item] }] }))
     expect(results).to.deep.equal([false, false, true])
   })
 
-  it('excuses a node only if its own row was removed before the revocation', () => {
+  it('tolerates an unlisted stale node only if its own row was removed before the revocation', () => {
     expect(isBroken({ removals })).to.equal(false)
     expect(isBroken({ removals: [{ ...at(5), host: 'gw-2' }] })).to.equal(true)
     expect(isBroken({ removals: [{ ...at(5, 404), host }] })).to.equal(true)
     expect(isBroken({ removals: [{ ...at(15), host }] })).to.equal(true)
   })
 
-  it('ends that excuse when the node shows that it has reached the datastore', () => {
+  it('stops tolerating a removed node once it has reached the datastore', () => {
     const health = { datastore: { reachable: false, condition: 'key-missing' } }
     expect(isBroken({ removals, probes: [{ ...at(19), host, health }] })).to.equal(true)
     expect(isBroken({ removals, probes: [reachable(19, 0)] })).to.equal(true)
@@ -70,7 +70,7 @@ describe('the judge of a day of autoscaling', () => {
     expect(counts).to.include({ writes: 3, namingNoNode: 2 })
   })
 
-  it('finds nodes that disagree with the stored keys in the end, or do not answer', () => {
+  it('finds nodes that disagree with the stored keys in the end, or do not respond', () => {
     const right = [call, { ...call, key: 'b', status: 401 }]
     const wrong = [
       { ...call, status: 401 },

@@ -22,7 +22,7 @@ describe('copy of a datastore', () => {
     const administrator = new pg.Client({ host, port, user, password, database: 'postgres' })
     await administrator.connect()
     try {
-      // Nodes that connect again at once would be in the way.
+      // Nodes that reconnect immediately would block the copy.
       await administrator.query(`alter database ${database} allow_connections false`)
       await administrator.query(
         `select pg_terminate_backend(pid, 60000) from pg_stat_activity where datname = '${database}'`,
@@ -54,8 +54,8 @@ describe('copy of a datastore', () => {
   const write = (node: NodeProcess, name: string) =>
     node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: group.upstream.url })
 
-  // First: the next test leaves the copy a cluster of its own.
-  it('refuses connections between a copy with the same identity and the original', async () => {
+  // This test runs first, since the next one turns the copy into a separate cluster.
+  it('rejects connections between a copy with the same identity and the original', async () => {
     await copy.query(`update datastore_identity
       set database = (select oid from pg_database where datname = current_database())`)
     copied = await startCopied()
@@ -69,7 +69,7 @@ describe('copy of a datastore', () => {
 
   it('forms a separate cluster on a copy', async () => {
     await copy.query(`update datastore_identity set database = '1'`)
-    // As of an old dump: its nodes are not waited for.
+    // As with an old dump, writes do not wait for the nodes that are registered in the copy.
     await copy.query(`update nodes set last_seen = last_seen - interval '1 day'`)
     // A staging machine that was cloned with its working directory, and then given the copy's address.
     copied = await NodeProcess.prepare({ ...group.database, database: `${group.database.database}_copy` })
@@ -84,7 +84,7 @@ describe('copy of a datastore', () => {
     expect(await members(original)).to.have.length(1)
   })
 
-  it('keeps the cluster and its silent nodes for a node that finds its database moved', async () => {
+  it('keeps the cluster identity and its unresponsive nodes when a node finds that its database has moved', async () => {
     const idsOf = () => group.database.query(`select id, name from cluster, nodes where name like 'far%'`)
     await group.database.query(`insert into nodes (name, cluster_listening_address, status, ttl_on_failure, version)
       values ('far_data-plane_1', '192.0.2.1', 'alive', 3600, '0.7.0')`)

@@ -1,5 +1,5 @@
-// Each entity of the new model is created, changed and deleted through any of three nodes under traffic. What
-// a completed write has ended, no worker of any node serves.
+// Each Kong 3 entity is created, changed and deleted through any of three nodes under traffic. After a write
+// has completed, no worker of any node may serve the previous state.
 import { X509Certificate } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
@@ -46,7 +46,7 @@ describe('changes of services and routes', () => {
     return answer.body
   }
 
-  /** The different answers of all workers. */
+  /** Returns the distinct responses of all workers. */
   async function seen(path: string, read: (answer: TestResponse) => unknown = ({ status }) => status) {
     const calls = nodes.flatMap((node) =>
       Array.from({ length: 4 }, () => node.call(path, { headers: { connection: 'close' } })),
@@ -72,7 +72,7 @@ describe('changes of services and routes', () => {
     }
   })
 
-  it('asks for keys and groups as the last completed write left them', async () => {
+  it('enforces keys and groups as the last completed write left them', async () => {
     await change('POST', '/services', { name: 's', url: group.upstream.url })
     await change('POST', '/services/s/routes', { name: 'r', paths: ['/a'] })
     for (let i = 0; i < rounds; i++) {
@@ -165,14 +165,14 @@ describe('changes of services and routes', () => {
     }
   })
 
-  it('refuses no request with a server error meanwhile', async () => {
+  it('returns no server error during these changes', async () => {
     const counts = await Promise.all(traffic.map((one) => one.stop()))
     const statuses = counts.flatMap((paths) => [...paths.values()].flatMap(Object.keys))
     expect(statuses.filter((status) => !/^(200|4..)$/.test(status))).to.deep.equal([])
   })
 
   for (const signal of ['SIGSTOP', 'SIGKILL'] as const) {
-    it(`serves nothing outdated while and after a node is away by ${signal}`, async () => {
+    it(`serves nothing stale during or after a node outage caused by ${signal}`, async () => {
       const [one, , away] = nodes as [NodeProcess, NodeProcess, NodeProcess]
       const { id } = await change('POST', '/consumers/bob/key-auth', { key: signal })
       expect(await seen(`/a/x?apikey=${signal}`)).to.deep.equal([200])

@@ -1,5 +1,4 @@
-// Disks that are full: the one of the working directory and the one of the datastore, both small file systems
-// in memory.
+// Tests full disks, for the working directory and for the datastore. Both are small in-memory file systems.
 
 import { execFile, execFileSync } from 'node:child_process'
 import { chown, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises'
@@ -26,7 +25,7 @@ describe('full disk', () => {
   let database: TestDatabase
   let upstream: Upstream
   let node: NodeProcess | undefined
-  /** What was mounted, last first. */
+  /** The mounted file systems, newest first. */
   const mounted: string[] = []
 
   before(async function () {
@@ -51,7 +50,7 @@ describe('full disk', () => {
     }
   })
 
-  /** A file system of so many KB; undefined where this user may not mount one. */
+  /** Mounts a file system of this size in KB. Returns undefined if this user may not mount one. */
   async function mountSmall(kb: number): Promise<string | undefined> {
     const dir = await mkdtemp(join(tmpdir(), 'troop-disk-'))
     try {
@@ -64,7 +63,7 @@ describe('full disk', () => {
     }
   }
 
-  /** Writes until there is no room. */
+  /** Writes until the disk is full. */
   const fill = (dir: string) =>
     writeFile(join(dir, 'filler'), Buffer.alloc(2 ** 23)).catch(({ code }) => expect(code).to.equal('ENOSPC'))
   const makeRoom = (dir: string) => rm(join(dir, 'filler'))
@@ -91,7 +90,7 @@ describe('full disk', () => {
     await makeRoom(dir)
   })
 
-  it('finishes a start during which the disk fills, and takes commands once there is room', async () => {
+  it('finishes a start during which the disk fills, and accepts commands once space is free', async () => {
     const dir = (await mountSmall(4096)) as string
     node = await NodeProcess.prepare(database, { working_dir: dir })
     const started = node.launch()
@@ -105,7 +104,7 @@ describe('full disk', () => {
     await until(async () => (await isServing(workingDirAt(dir).controlFile, systemClock)) === true)
   })
 
-  it('refuses a restart, and keeps the copy over a stop during an outage', async () => {
+  it('refuses a restart, and keeps the local copy across a stop during an outage', async () => {
     await using releases = new AsyncDisposableStack()
     const wire = releases.adopt(await TcpProxy.to(database.host, database.port), (wire) => wire.stop())
     const dir = (await mountSmall(4096)) as string
@@ -131,7 +130,7 @@ describe('full disk', () => {
     expect((await node.call('/kept')).status).to.equal(200)
   })
 
-  it('serves every key from Postgres while the local copy has no room or is read-only, and fills it afterwards', async () => {
+  it('serves every key from Postgres while the local copy has no disk space or is read-only, and fills it afterwards', async () => {
     const dir = (await mountSmall(4096)) as string
     const running = await NodeProcess.prepare(database, { cluster: { profile: 'wan' } })
     node = running
@@ -165,7 +164,7 @@ describe('full disk', () => {
     await running.logged(/local copy is complete/)
   })
 
-  it('responds with 503 only to writes while the disk of Postgres is full, until there is room', async () => {
+  it('responds with 503 only to writes while the disk of Postgres is full, until space is free', async () => {
     const dir = (await mountSmall(4096)) as string
     const account = await serverAccount()
     if (account) await chown(dir, account.uid, account.gid)

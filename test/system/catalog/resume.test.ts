@@ -1,5 +1,5 @@
-// Nodes restart while Postgres is away: they serve from their local copies, and never what they have
-// acknowledged as revoked.
+// Nodes restart while Postgres is unreachable: they serve from their local copies, and never accept a key
+// whose revocation they have acknowledged.
 
 import { execFile } from 'node:child_process'
 import { cp, readFile, rm, stat, writeFile } from 'node:fs/promises'
@@ -87,7 +87,10 @@ describe('restarts without Postgres', () => {
     return write(node, 'DELETE', `/consumers/bob/key-auth/${id}`)
   }
 
-  /** Waits until each node has a lease for its present life on its disk, and has met all others. */
+  /**
+   * Waits until each node has a lease for its current generation (registration number) on its disk, and has
+   * met all others.
+   */
   const settled = (some: readonly NodeProcess[] = nodes, members = 3) =>
     until(async () => {
       const rows = await group.database.query(`select name, life::int from nodes where status = 'alive'`)
@@ -124,7 +127,7 @@ describe('restarts without Postgres', () => {
     return { started }
   }
 
-  it('serves every key that was never used and no revoked one after Postgres and all nodes were killed', async () => {
+  it('accepts every key, even unused ones, and no revoked key after Postgres and all nodes were killed', async () => {
     const traffic = nodes.map((node) => new Traffic(node, ['/keys?apikey=key-2999']))
     for (let i = 0; i < 30; i++)
       expect(await revoke(nodes[i % 3] as NodeProcess, `key-${i * 7}`)).to.equal('3/3')
@@ -184,7 +187,7 @@ describe('restarts without Postgres', () => {
     expect((await stat(dirOf(nodes[0]).copyDir)).mode & 0o777).to.equal(0o700)
   })
 
-  it('refuses a restart with settings that Postgres does not accept, and goes on serving', async () => {
+  it('refuses a restart with settings that Postgres does not accept, and keeps serving', async () => {
     const { host, port, user, database } = group.database
     await nodes[0].configure({ postgres: { host, port, user, database, password: 'wrong' } })
     const { code, stdout } = await command(nodes[0], 'restart')
@@ -194,7 +197,7 @@ describe('restarts without Postgres', () => {
     expect(await statusOf(nodes[0], 'key-2')).to.equal(200)
   })
 
-  it('starts from its copy while the log is locked, and registers when the lock is gone', async () => {
+  it('starts from its copy while the log is locked, and registers when the lock is released', async () => {
     const [node] = nodes
     const lock = `pg_advisory_lock(hashtextextended('troop:public', 0))`
     const holder = `from pg_stat_activity where wait_event = 'PgSleep'`
@@ -209,7 +212,7 @@ describe('restarts without Postgres', () => {
     await settled()
   })
 
-  it('pauses a node that stops in an outage, but lets one that has left and a clone wait', async () => {
+  it('lets a node that stopped during an outage resume, but makes a clone and a node that left the cluster wait', async () => {
     const [paused, witness, left] = nodes
     expect((await command(left, 'stop')).stdout).to.not.include('stays registered')
     await left.ended()
@@ -244,7 +247,7 @@ describe('restarts without Postgres', () => {
     expect(await revoke(left, 'key-3')).to.equal('3/3')
   })
 
-  it('resumes beside version 0.2.0, and not from a copy that 0.2.0 has run without', async function () {
+  it('resumes in a cluster with version 0.2.0, but not from a copy that missed a run of 0.2.0', async function () {
     release = await checkOutRelease(this, releases['0.2.0'])
     const [resumed, other, downgraded] = nodes
     await end(downgraded, 'SIGKILL')
@@ -292,7 +295,7 @@ describe('restarts without Postgres', () => {
     await settled()
   })
 
-  it('leaves a database alone that returns empty, and serves from its copy until it is restored', async () => {
+  it('does not touch a database that comes back empty, and serves from its copy until it is restored', async () => {
     const [resumed, running] = nodes
     await group.database.query('alter schema public rename to backup; create schema public')
     await server.stop()
@@ -311,7 +314,7 @@ describe('restarts without Postgres', () => {
     await settled()
   })
 
-  it('answers probes if Postgres fails between its registration and its first load', async () => {
+  it('responds to probes if Postgres fails between its registration and its first load', async () => {
     const [node] = nodes
     await end(node, 'SIGKILL')
     // With a receipt, the node would load its copy instead.
@@ -331,7 +334,7 @@ describe('restarts without Postgres', () => {
     await settled()
   })
 
-  it('has no lease from a life that refused stale requests, since writes stop waiting for such a node', async () => {
+  it('keeps no lease from a generation that rejected requests while stale, since writes stop waiting for such a node', async () => {
     const [node] = nodes
     await end(node, 'SIGKILL')
     await node.configure({ cluster: { ...patientCluster, on_stale: 'refuse', max_staleness: '30s' } })
@@ -366,7 +369,7 @@ describe('restarts without Postgres', () => {
     await eventually(async () => expect((await node.call('/late')).status).to.equal(200))
   })
 
-  it('starts and acknowledges with a copy folder that is unusable, and deletes it with `never`', async () => {
+  it('starts and acknowledges with a copy folder that is unusable, and deletes it if the local copy is set to `never`', async () => {
     const [other, node] = nodes
     const { copyDir } = dirOf(node)
     await end(node, 'SIGKILL')

@@ -43,12 +43,12 @@ describe('the access settings in troop status', () => {
   const status = (node: NodeProcess, ...flags: string[]) =>
     line.run(['status', '-c', node.configPath, ...flags])
 
-  it('warns of nothing beside a node of 0.4.0 and one without an Admin API', async () => {
+  it('gives no warning for a node of 0.4.0 and one without an Admin API', async () => {
     const { code, stdout } = await status(one, '--json')
     expect([code, JSON.parse(stdout).status.accessDifferences]).to.deep.equal([0, []])
   })
 
-  it('names the nodes after a token was removed on one, and keeps the exit code', async () => {
+  it('lists the nodes whose tokens differ after a token was removed on one, without changing the exit code', async () => {
     await writeFile(file, anna)
     await two.logged(/secrets read again/)
     // A node that a busy machine holds up for a second is left out.

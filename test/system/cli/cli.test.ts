@@ -1,4 +1,4 @@
-// The command line, each command a real process and each node a real one in the background.
+// Tests the command line. Each command is a real process, and each node runs in the background.
 import { access, readFile, readlink, rename, rm, writeFile } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
@@ -45,14 +45,14 @@ describe('command line', () => {
       expect(invalid.stdout).to.match(/^Invalid <command>: foo\n\n[\s\S]*USAGE/)
     })
 
-    it('reports wrong arguments of a topic on standard error', async () => {
+    it('reports wrong arguments of a command group on standard error', async () => {
       const missing = await line.run(['migrations'])
       expect(missing).to.deep.include({ code: 1, stdout: '' })
       expect(missing.stderr).to.match(/^Missing required <command>\.\n/)
       expect((await line.run(['migrations', 'foo'])).stderr).to.match(/^Invalid command: foo\n/)
     })
 
-    it('refuses unknown options and options without a value', async () => {
+    it('rejects unknown options and options without a value', async () => {
       for (const words of [
         ['status', '--bogus'],
         ['status', '-c'],
@@ -117,7 +117,7 @@ describe('command line', () => {
     })
   })
 
-  it('validates the contents of files that settings name', async () => {
+  it('validates the contents of files that settings refer to', async () => {
     const [cert, key] = [join(line.dir, 'c.pem'), join(line.dir, 'k.pem')]
     await writeFile(cert, certificate)
     await writeFile(key, makeSelfSigned({ validFrom: 0, validTo: 1, serial: '00' }).key)
@@ -166,7 +166,7 @@ describe('command line', () => {
       expect((await line.status()).status.pid).to.equal(status.pid)
     })
 
-    it('names a plugin that is not installed, and leaves nothing behind [contract 125]', async () => {
+    it('reports a plugin that is not installed, and leaves nothing behind [contract 125]', async () => {
       await line.configure({ custom_plugins: ['key-auth', 'no-such-plugin'] })
       const { code, stdout } = await line.troop('start')
       expect(code).to.equal(1)
@@ -180,7 +180,7 @@ describe('command line', () => {
       expect(await exists(pidFile())).to.equal(false)
     })
 
-    it('names a broken plugin, with the cause', async () => {
+    it('reports a broken plugin, with the cause', async () => {
       await writeFile(join(line.dir, 'broken.mjs'), 'throw new Error("no such luck")')
       await line.configure({ custom_plugins: ['./broken.mjs'] })
       const { code, stdout } = await line.troop('start')
@@ -205,7 +205,7 @@ describe('command line', () => {
       gateway_plugins: `insert into gateway_plugins (name, protocols) values ('gone', '["http"]')`,
     }
     for (const [table, insert] of Object.entries(configured)) {
-      it(`names a plugin that ${table} use and the node lacks [contract 127]`, async () => {
+      it(`reports a plugin that ${table} use and the node lacks [contract 127]`, async () => {
         await database.query(insert)
         try {
           await line.configure({ strict_start: true })
@@ -227,7 +227,7 @@ describe('command line', () => {
     it('exits with 0 in the foreground when it is stopped', async () => {
       const running = line.troop('start', '--foreground')
       const early = running.then(({ stderr }) => expect.fail(`it ended:\n${stderr}`))
-      // Each look at its status is a process of its own: not before there is one to look at.
+      // Each status check starts a process, so wait until there is a node to check.
       await Promise.race([early, until(runs)])
       await Promise.race([early, until(async () => (await line.status()).state === 'running')])
       early.catch(() => undefined)
@@ -238,7 +238,7 @@ describe('command line', () => {
       for (const text of ended.stdout.trim().split('\n')) JSON.parse(text)
     })
 
-    it('gives Postgres ten seconds in the background, then says why the copy is of no use either', async () => {
+    it('waits ten seconds for Postgres in the background, then reports why the local copy is unusable too', async () => {
       await line.configure({ postgres: { host: '127.0.0.1', port: await freePort() } })
       const startMs = systemClock.monotonic()
       const { code, stdout } = await line.troop('start')
@@ -256,7 +256,7 @@ describe('command line', () => {
       expect(code).to.equal(1)
     })
 
-    it('does not wait in the foreground if Postgres refuses the login', async () => {
+    it('does not wait in the foreground if Postgres rejects the login', async () => {
       const { host, port, user } = database
       await line.configure({ postgres: { host, port, user, database: database.database, password: 'wrong' } })
       const { code, stderr } = await line.troop('start', '--foreground')
@@ -282,14 +282,14 @@ describe('command line', () => {
   })
 
   describe('commands for a running node', () => {
-    /** Some tests end it. */
+    /** Some tests stop this node. */
     beforeEach(async () => {
       await line.configure({})
       if (await runs()) return
       const { code, stdout } = await line.troop('start')
       expect(code, stdout).to.equal(0)
     })
-    /** The next test is not to meet what one that failed has left of it. */
+    /** Cleans up, so that a failed test does not affect the next one. */
     afterEach(async function () {
       if (this.currentTest?.state === 'failed' && (await runs())) await line.troop('stop', '--timeout', '1s')
     })
@@ -303,7 +303,7 @@ describe('command line', () => {
       const { listeners } = (await line.status()).status
       const answer = await fetch(`http://${listeners.admin_api_listen}/`)
       const { configuration } = (await answer.json()) as { configuration: object }
-      // As it is in effect.
+      // The value that is in effect.
       expect(configuration).to.deep.include({ trusted_ips: ['10.0.0.1'], workers: 1 })
       expect({ code, pid: await line.pid() }).to.deep.equal({ code: 0, pid })
       expect(stdout).to.match(
@@ -338,7 +338,7 @@ describe('command line', () => {
       }
     })
 
-    it('replaces the process by restart [contract 121]', async () => {
+    it('replaces the process on `troop restart` [contract 121]', async () => {
       const before = await line.pid()
       expect((await line.troop('restart')).code).to.equal(0)
       expect(await line.pid()).not.to.equal(before)
@@ -369,7 +369,7 @@ describe('command line', () => {
       expect((await line.status()).state).to.equal('stopped')
     })
 
-    it('completes open requests by quit [contract 119]', async () => {
+    it('completes open requests on `troop quit` [contract 119]', async () => {
       const { response, upstream, finish } = await openRequest()
       const quitting = line.troop('quit')
       await until(async () => (await line.status()).state === 'degraded')

@@ -78,7 +78,7 @@ describe('troop dev', () => {
     }
   })
 
-  it('shows two zones on each z and a shadow run on s, and leaves no trace, also after a refusal or Ctrl-C', async function () {
+  it('demonstrates two zones on each z key and a shadow run on s, and cleans up, even after a rejection or Ctrl-C', async function () {
     // Ten nodes start one after another.
     this.timeout(2 * this.timeout())
     let dev = startOnTerminal()
@@ -176,8 +176,8 @@ describe('troop dev', () => {
     const [test, run, configure, takeAway] = commands.map(({ command }) => command)
     expect(await type(test as string)).to.match(/pass 3\n/)
 
-    // As it is typed, but for two nodes rather than three, and without npm, which Ctrl-C reaches on a
-    // terminal only.
+    // Runs the command as a user types it, but with two nodes instead of three, and without npm, which gets
+    // Ctrl-C only on a terminal.
     const direct = (run as string).replace('npm run -s troop --', `'${process.execPath}' '${troopProgram}'`)
     const dev = new RunningProgram('sh', ['-c', `exec env ${direct} --nodes 2`], {
       ...env,
@@ -193,7 +193,7 @@ describe('troop dev', () => {
           .replaceAll('http://127.0.0.1:8000', first?.[1] as string)
           .replaceAll('http://127.0.0.1:8009', upstream)
       expect(await type(here(configure))).to.include('"x-office-hours": "moin"')
-      /** What each node tells the upstream, by whichever worker. */
+      /** Returns the value that each node sends to the upstream, from any worker. */
       const told = async () => {
         const calls = [first, second].flatMap((node) =>
           Array.from({ length: 6 }, async () => {
@@ -205,7 +205,7 @@ describe('troop dev', () => {
       }
       const file = join(home, 'office-hours', 'office-hours.ts')
       const text = await readFile(file, 'utf8')
-      /** Saves it, and waits for what is then printed. */
+      /** Saves the plugin, and waits for the resulting output. */
       const save = async (changed: string, printed: RegExp) => {
         const before = dev.output.length
         await writeFile(file, changed)

@@ -1,4 +1,4 @@
-// Mistakes of the first day, and the remedies that commands and responses name.
+// Beginners' mistakes, and the remedies that commands and responses suggest.
 import { execFile } from 'node:child_process'
 import { symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -40,9 +40,10 @@ describe('common mistakes @slow', () => {
     'config export --help': '--copy | --copy-dir <directory> [-o',
   }
   for (const [line, remedy] of Object.entries(remedies))
-    it(`names the right form for "troop ${line}"`, async () => expect(await troop(line)).to.include(remedy))
+    it(`suggests the correct command for "troop ${line}"`, async () =>
+      expect(await troop(line)).to.include(remedy))
 
-  it('says in the body and in the status that a plugin at the port of Kong 0.8 guards no route', async () => {
+  it('warns in the response body and in the status that a plugin added on the Kong 0.8 port protects no route', async () => {
     const { status, body } = await node.ask('POST', '/plugins', { name: 'key-auth' })
     expect(status).to.equal(201)
     expect(body.troop_warning).to.include('admin_listen')
@@ -56,21 +57,21 @@ describe('common mistakes @slow', () => {
     await eventually(async () => expect(await problems()).to.be.empty)
   })
 
-  it('names the other port in the 404 for a consumer of the routes, and only then', async () => {
+  it('points to the other Admin port in a 404 only if the consumer exists there', async () => {
     const { status, body } = await node.ask('DELETE', '/consumers/eve')
     expect(status).to.equal(404)
     expect(body.message).to.include('admin_listen')
     expect((await node.ask('DELETE', '/consumers/bob')).body).to.deep.equal({ message: 'Not found' })
   })
 
-  it('does not take the node in the default folder for one whose folder has a wrong setting name', async () => {
+  it('does not fall back to the node in the default folder if the setting for the folder is misspelt', async () => {
     const { config } = await loadConfig({ path: 'troop.yml', cwd: node.dir, env: {} })
     await symlink(config.working_dir, join(node.dir, '.troop'))
     await writeFile(join(node.dir, 'other.yml'), 'data_dir: elsewhere')
     expect(await troop('status -c other.yml')).to.match(/data_dir: unknown setting.*exit 1$/s)
   })
 
-  it('stops a node whose file has gained a mistake, unless the mistake may name another node', async () => {
+  it('stops a node whose settings file has become invalid, unless the error could point to another node', async () => {
     await node.configure({ working_dri: 'elsewhere' })
     expect(await troop('quit -c troop.yml')).to.match(/exit 1$/)
     await node.configure({ wokers: 2 })

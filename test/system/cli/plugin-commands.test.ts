@@ -1,5 +1,5 @@
-// `troop plugin create` and `troop plugin test`, where they refuse and where tests fail; dev.test.ts has the
-// good way.
+// Tests the failure cases of `troop plugin create` and `troop plugin test`. dev.test.ts covers the successful
+// case.
 import { execFile } from 'node:child_process'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -16,7 +16,7 @@ describe('troop plugin', () => {
   })
   afterEach(() => rm(folder, { recursive: true, force: true }))
 
-  /** As somebody types it who is in `folder`. */
+  /** Runs the command with `folder` as the current directory. */
   function run(program: string, words: string[]): Promise<{ code: number; stdout: string }> {
     const env = { ...process.env, NO_COLOR: '1', INIT_CWD: undefined, NODE_TEST_CONTEXT: undefined }
     return new Promise((resolve) => {
@@ -30,7 +30,7 @@ describe('troop plugin', () => {
   const troop = (...words: string[]) => run(troopProgram, words)
   const inCheckout = (...words: string[]) => run(sourceProgram, words)
 
-  it('checks a plugin in Lua, and fails with the line of a name that Troop lacks', async () => {
+  it('checks a Lua plugin, and fails with the line that uses an unsupported name', async () => {
     const schema = 'return { name = "own", fields = { { config = { type = "record", fields = {} } } } }'
     await writeFile(join(folder, 'schema.lua'), schema)
     await writeFile(
@@ -68,7 +68,7 @@ describe('troop plugin', () => {
     expect(checked).not.to.be.an('error')
   })
 
-  it('warns of a name that routes know already, and tests that plugin on an API', async () => {
+  it('warns if a route plugin already has the name, and tests the new plugin on a Kong 0.8 API', async () => {
     const made = await troop('create', 'redirect')
     expect(made.stdout).to.match(/\[WARN\] routes run Troop's own redirect, .*\n +choose another name/)
     expect((await troop('test', 'redirect')).stdout).to.match(/pass 3\n/)
@@ -87,7 +87,7 @@ describe('troop plugin', () => {
     ['key-auth', /Troop already has a plugin with that name\n +choose a different name/],
     ['../up', /can only contain lowercase letters, digits and -\n +try up\n$/],
   ] as const) {
-    it(`refuses the plugin name ${name}, and suggests a valid one`, async () => {
+    it(`rejects the plugin name ${name}, and suggests a valid one`, async () => {
       const { code, stdout } = await troop('create', name)
       expect({ code, made: await readdir(folder) }).to.deep.equal({ code: 1, made: [] })
       expect(stdout).to.match(said)

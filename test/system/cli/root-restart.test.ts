@@ -12,7 +12,7 @@ import { requireProgram, skipWithout } from '../../support/programs/program.ts'
 
 const nobody = 65534
 
-describe("root beside another user's node", () => {
+describe("root managing another user's node", () => {
   const resources = new AsyncDisposableStack()
   let node: NodeProcess
   let workingDir: string
@@ -93,7 +93,7 @@ describe("root beside another user's node", () => {
     expect(output).to.include('[OK] Started')
   })
 
-  it("warns before it starts a node of its own in that user's directory", async () => {
+  it("warns before it starts a node as root in that user's directory", async () => {
     await troop('stop')
     expect(await troop('start')).to.match(/\[WARN\] \S+ belongs to another user.*Setting working directory/s)
   })

@@ -1,5 +1,5 @@
-// No command prints a secret unless it is asked to. A new command runs here without arguments, and a new
-// field gets the marker from its declaration.
+// No command prints a secret unless the user requests it. A new command runs here without arguments, and a
+// new field gets the secret marker from its declaration.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -149,7 +149,7 @@ describe('the secrets of the configuration in the output of commands @slow', () 
       })
   }
 
-  it('leave the names of the fields and headers that change', async () => {
+  it('are masked, while the names of changed fields and headers stay visible', async () => {
     const plan = await troop('config apply 3.yml --dry-run')
     expect(plan).to.match(/on route open +config\.add\.headers changes: Authorization\n/)
     expect(plan).to.match(/pre-function on .* config\.access changes\n/)

@@ -20,7 +20,7 @@ describe('commands on a terminal', () => {
     await database?.drop()
   })
 
-  it('say what to do next if no node runs', async () => {
+  it('suggest the next step if no node runs', async () => {
     expect(await line.onTerminal()).to.deep.equal({
       code: 0,
       stdout: `No node is running on this machine.
@@ -59,7 +59,7 @@ describe('commands on a terminal', () => {
     expect(await line.onTerminal('quit')).to.deep.equal({ code: 0, stdout: 'Stopped\n' })
   })
 
-  it('name the program that has the port of a node', async () => {
+  it('report the program that occupies the port of a node', async () => {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     const address = `127.0.0.1:${(server.address() as AddressInfo).port}`

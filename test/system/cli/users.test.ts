@@ -61,14 +61,14 @@ describe('commands with users', () => {
     'users add oidc:ben --role admin': /400 .*name/,
     'users remove nobody/roles': /there is no user nobody\/roles/,
   }))
-    it(`names the cause when it refuses ${words}`, async () =>
+    it(`reports the cause when it rejects ${words}`, async () =>
       expect(await fail(emergency, words)).to.match(message))
 
   for (const words of ['users add ben --role admin', 'users list', 'users remove oncall']) {
-    it(`names the role that ${words} needs`, async () =>
+    it(`reports the role that ${words} needs`, async () =>
       expect(await fail(admin, words)).to.match(/rejected the request: 403 .*super-admin/))
 
-    it(`names enforce_rbac if a node without it gets ${words}`, async () =>
+    it(`mentions enforce_rbac if a node without that setting gets ${words}`, async () =>
       expect(await fail(emergency, words, withoutUsers)).to.match(
         /does not have users enabled\n.*enforce_rbac/,
       ))
@@ -94,14 +94,14 @@ describe('commands with users', () => {
     expect(await succeed(admin, 'undo --by anna --since 1h --yes')).to.include('- consumer acme')
   })
 
-  it('takes a token from a file with a BOM, and does not print one of several lines', async () => {
+  it('reads a token from a file with a BOM, and does not print a token that has several lines', async () => {
     expect(await succeed(`\ufeff${emergency}\r`, 'users list')).to.include('anna')
     expect(await fail(`Added anna.\n${admin}`, 'history'))
       .to.include('TROOP_ADMIN_TOKEN has several lines')
       .and.not.include(admin)
   })
 
-  it('lists a user in one line, whatever its comment has', async () => {
+  it('lists a user in one line, whatever its comment contains', async () => {
     const user = { name: 'ben', roles: ['admin'], enabled: false, ttl: 100, comment: 'one\ntwo' }
     expect((await node.askGateway('POST', '/rbac/users', user, asEmergency)).status).to.equal(201)
     expect(await succeed(emergency, 'users list')).to.match(
@@ -109,7 +109,7 @@ describe('commands with users', () => {
     )
   })
 
-  it('names a node that lacks a removal, and exits with 3', async () => {
+  it("reports a node that has not received a user's removal, and exits with 3", async () => {
     withoutUsers.signal('SIGKILL')
     await withoutUsers.ended()
     const { code, stdout, stderr } = await run(emergency, 'users remove anna')
@@ -118,14 +118,14 @@ describe('commands with users', () => {
     expect(await fail(admin, 'history')).to.match(/401 .*\n.*mistyped, removed or expired/)
   })
 
-  it('says that nothing was changed while Postgres is away', async () => {
+  it('reports that nothing was changed while Postgres is unreachable', async () => {
     wire.onRequest = (_, connection) => connection.cut()
     wire.cut()
     for (const words of ['users add carl --role admin', 'users remove oncall'])
       expect(await fail(emergency, words)).to.match(/503 The database cannot be reached; nothing was changed/)
   })
 
-  it('shuts all users out by a reload, also while Postgres is away', async () => {
+  it('locks out all users after a reload, even while Postgres is unreachable', async () => {
     const asReader = { authorization: `Bearer ${reader}` }
     const read = async () => (await node.askGateway('GET', '/userinfo', undefined, asReader)).status
     expect(await read()).to.equal(200)

@@ -1,4 +1,4 @@
-// Writes, purges, marks and reports count the same nodes, and wait equally long for them.
+// Writes, purges, health overrides and reports count the same nodes, and wait equally long for them.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
@@ -9,7 +9,7 @@ import { eventually } from '../../support/wait.ts'
 describe('requests that concern all nodes', () => {
   const cluster = { 'auto-join': false, suspicion_timeout: '30s' }
   let group: NodeGroup
-  /** Carries the connections of `one` to Postgres. */
+  /** Proxies the connections of `one` to Postgres. */
   let wire: TcpProxy
   let one: NodeProcess
   let two: NodeProcess
@@ -45,13 +45,13 @@ describe('requests that concern all nodes', () => {
   const mark = () => one.askGateway('PUT', `/upstreams/pool/targets/${target}/unhealthy`).then(countOf)
   const unanswered = async () => (await one.askGateway('GET', '/cluster/traffic')).body.unanswered
 
-  it('names a registered node that has not joined', async () => {
+  it('reports a registered node that has not joined as missing', async () => {
     for (const count of await Promise.all([write('apart'), purge(), mark()]))
       expect(count).to.deep.equal(['1/2', nameOfTwo])
     expect(await unanswered()).to.deep.equal([nameOfTwo])
   })
 
-  it('names that node while Postgres hangs, and after a start without Postgres', async () => {
+  it('reports a node that has not joined even while Postgres hangs, and after a start without Postgres', async () => {
     await eventually(async () =>
       expect((await one.askGateway('GET', '/cluster')).body.data[0].copy).to.equal('complete'),
     )
@@ -70,7 +70,7 @@ describe('requests that concern all nodes', () => {
     await one.logged(/the start from the local copy is completed/)
   })
 
-  it('waits for a paused node as long as a reloaded cluster.ack_timeout says', async () => {
+  it('waits for a paused node for the reloaded value of cluster.ack_timeout', async () => {
     await one.configure({ cluster: { ...cluster, ack_timeout: '30s' } })
     one.signal('SIGHUP')
     await one.logged(/"msg":"reloaded"/)

@@ -1,4 +1,4 @@
-// One node, real parts: what is changed is served from the next request on, whoever changed it.
+// On one real node, a change takes effect from the next request on, whoever made it.
 import { expect } from 'chai'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'

@@ -1,5 +1,4 @@
-// Taking a cluster key away: from when that holds, and what becomes of the connections that were made with
-// it.
+// Revoking a cluster key: when it takes effect, and what happens to the connections that were opened with it.
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -70,7 +69,7 @@ describe('cluster keys', () => {
     await node.launch()
   }
 
-  /** Expects right responses and complete writes on all nodes while `change` runs, and right after it. */
+  /** Expects correct responses and complete writes on all nodes while `change` runs, and right after it. */
   async function expectNoInterruption(change: () => Promise<void>): Promise<void> {
     const { nodes } = cluster
     const results = new Set<string>()
@@ -88,7 +87,10 @@ describe('cluster keys', () => {
     expect([...results]).to.deep.equal([`201 ${nodes.length}/${nodes.length}`])
   }
 
-  /** Creates an API key. Returns the count of the write, and the status that `remote` gives to that key. */
+  /**
+   * Creates an API key. Returns how many nodes applied the write, and the status that `remote` gives to that
+   * key.
+   */
   async function shareSecret(key: string) {
     const { headers } = await one.askGateway('POST', '/consumers/caller-0/key-auth', { key })
     const { status } = await remote.call('/shop', { headers: { apikey: key } })
@@ -96,7 +98,7 @@ describe('cluster keys', () => {
   }
 
   describe('the key in Postgres', () => {
-    it('is replaced under traffic, and refused by all nodes when the command returns', async () => {
+    it('is replaced under traffic, and the old key is rejected by all nodes when the command returns', async () => {
       const old = await storedKey()
       const confirmed = (await Promise.all(cluster.nodes.map(nameOf))).sort()
       await expectNoInterruption(async () => {
@@ -125,7 +127,7 @@ describe('cluster keys', () => {
       expect(await shareSecret('after-return')).to.deep.equal(['3/3', 200])
     })
 
-    it('does not come back with a restore', async () => {
+    it('is not reverted to a replaced key by a database restore', async () => {
       const dump = join(one.dir, 'troop.dump')
       const dumped = await storedKey()
       await cluster.client('pg_dump', '-Fc', '-f', dump, 'gateway')
@@ -137,7 +139,7 @@ describe('cluster keys', () => {
       for (const node of cluster.nodes) expect(await accepts(node, dumped)).to.equal(false)
     })
 
-    it('is replaced under traffic beside a node of 0.4.0', async function () {
+    it('is replaced under traffic in a cluster with a 0.4.0 node', async function () {
       release = await checkOutRelease(this, releases['0.4.0'])
       const older = await addNode(cluster.postgres.port)
       older.how = { checkout: release.dir }
@@ -178,7 +180,7 @@ describe('cluster keys', () => {
       await node.logged(/"msg":"(reloaded|secrets read again)"/, from)
     }
 
-    it('makes rotate-key refuse, and name the steps', async () => {
+    it('makes rotate-key refuse to run and print the manual steps', async () => {
       const before = await storedKey()
       const { code, stdout } = await cluster.troop(one, 'cluster', 'rotate-key')
       expect(code).to.equal(1)
@@ -186,7 +188,7 @@ describe('cluster keys', () => {
       expect(await storedKey()).to.equal(before)
     })
 
-    it('is replaced under traffic by the three steps', async () => {
+    it('is replaced under traffic by the three manual steps', async () => {
       const old = key
       key = generateKey(systemRandom)
       await expectNoInterruption(async () => {

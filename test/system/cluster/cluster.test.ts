@@ -1,5 +1,5 @@
-// Real nodes, real sockets: they find each other, agree on who is there, and a change is everywhere when the
-// write returns, or it says where not.
+// Real nodes on real sockets: they discover each other and agree on the membership. When a write returns,
+// every node has the change, or the response lists the nodes that lag.
 import { execFile, spawn } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
@@ -12,7 +12,7 @@ import type { NodeProcess } from '../../support/node/node-process.ts'
 import { untilAllNodesCounted } from '../../support/node/recovery.ts'
 import { eventually, nextEvent, until } from '../../support/wait.ts'
 
-/** Runs the command line to its end. */
+/** Runs the command line to completion. */
 function troop(...words: string[]): Promise<{ code: number; stdout: string; stderr: string }> {
   const env = { ...process.env, NO_COLOR: '1' }
   return promisify(execFile)(process.execPath, [troopProgram, ...words], { env }).then(
@@ -32,7 +32,7 @@ describe('cluster', () => {
     ;({ database, upstream, nodes } = group)
   }
 
-  /** Statuses by which a node knows the members, sorted. */
+  /** Returns the sorted member statuses as one node sees them. */
   const statuses = async (node: NodeProcess) =>
     (await node.ask('GET', '/cluster')).body.data.map(({ status }: { status: string }) => status).sort()
   const agree = async (of: readonly NodeProcess[], ...wanted: string[]) => {
@@ -41,7 +41,7 @@ describe('cluster', () => {
   const alive = (count: number) => Array<string>(count).fill('alive')
   const nameOf = async (node: NodeProcess) => {
     const [row] = await database.query('select name from nodes where name = $1', [
-      // An earlier line can name another node, which has dialled this one before its registration.
+      // An earlier line can mention another node, which connected to this one before its registration.
       /"name":"([^"]+)".*"msg":"registered"/.exec(node.output)?.[1],
     ])
     return row.name as string
@@ -61,7 +61,7 @@ describe('cluster', () => {
     })
     after(() => group?.remove())
 
-    /** Each test begins with all of them, whatever the one before it has done. */
+    /** Restores all three nodes before each test, whatever the previous test did. */
     beforeEach(async () => {
       await group.revive()
       await agree(nodes, ...alive(3))
@@ -92,7 +92,7 @@ describe('cluster', () => {
       await Promise.all(writers)
     })
 
-    it('names a node that was paused for ten seconds, and serves nothing older than it has acknowledged', async () => {
+    it('reports a node that was paused for ten seconds as lagging, and serves nothing older than it has acknowledged', async () => {
       const version = async (node: NodeProcess) =>
         Number(/^\/v(\d+)/.exec((await node.call('/still')).body.url)?.[1])
       const change = (i: number) => one.ask('PATCH', '/apis/still', { upstream_url: `${upstream.url}/v${i}` })
@@ -110,7 +110,7 @@ describe('cluster', () => {
       while (systemClock.monotonic() - stoppedAt < 10_000) {
         const askedAt = systemClock.monotonic()
         const { headers } = await change(++last)
-        // Believed dead: named still, and not waited for.
+        // The node is considered failed: writes still list it as lagging, but do not wait for it.
         expect(headers.get('x-troop-lagging')).to.equal(name)
         expect(systemClock.monotonic() - askedAt).to.be.below(9000)
         expect(await version(two)).to.equal(last)
@@ -121,11 +121,11 @@ describe('cluster', () => {
       await untilAllNodesCounted(nodes)
       expect((await change(++last)).headers.get('x-troop-applied')).to.equal('3/3')
       expect(await version(three)).to.equal(last)
-      // That it was away is known to all, as one event of its life.
+      // All nodes know that it was unreachable, from one event within the same generation.
       await eventually(async () => expect(await rejoins()).to.equal(before + 1))
     })
 
-    /** Events by which nodes came back in the life that they had. */
+    /** The events of nodes that rejoined without starting a new generation. */
     const rejoins = async () => {
       const found = await database.query(
         `select from events where body::jsonb ->> 'entity' = 'nodes' and body::jsonb ->> 'operation' = 'update'
@@ -140,7 +140,7 @@ describe('cluster', () => {
       expect(headers.get('x-troop-applied')).to.match(/^[123]\/3$/)
     })
 
-    it('takes back a forced out node that still runs, in a new generation [contract 73]', async () => {
+    it('readmits a force-removed node that still runs, in a new generation [contract 73]', async () => {
       const { length } = two.output
       await one.ask('DELETE', `/cluster?name=${encodeURIComponent(await nameOf(two))}`)
       await two.logged(/it has registered anew/, length)
@@ -169,9 +169,9 @@ describe('cluster', () => {
       for (const node of nodes) expect((await node.call('/guarded')).status).to.equal(401)
     })
 
-    it('shows members and positions by commands and metrics', async () => {
+    it('shows members and positions in commands and metrics', async () => {
       const ofOne = (...words: string[]) => troop('cluster', ...words, '-c', one.configPath)
-      // The first columns are those of 0.8, and there is no heading.
+      // The first columns are those of Kong 0.8, and there is no heading.
       expect((await ofOne('members')).stdout).to.match(/^(\S+ +127\.0\.0\.1:\d+ +alive +\d+ +\d+ +.+\n){3}$/)
       const listed = JSON.parse((await ofOne('members', '--json')).stdout)
       expect(listed.map(({ status }: { status: string }) => status)).to.deep.equal(alive(3))
@@ -182,7 +182,7 @@ describe('cluster', () => {
       for (const member of members) expect(member).to.include({ applied: written, lag: 0 })
       const { body } = await two.ask('GET', '/cluster/positions')
       expect(body).to.include({ head: written, total: 3 })
-      // Whichever way was the quickest, the change came by one.
+      // The change was counted once, for whichever delivery path was fastest.
       for (const { propagation } of body.data) expect(Object.values(propagation)[0]).to.be.at.least(0)
 
       const reaching = await ofOne('reachability')
@@ -192,7 +192,7 @@ describe('cluster', () => {
 
       const right = await ofOne('verify')
       expect(right, right.stdout + right.stderr).to.include({ code: 0 })
-      // Changed behind the log's back: no node can know, until it is asked to look.
+      // This change bypasses the event log, so no node can detect it until a verification is requested.
       await database.query(
         `begin; alter table apis disable trigger log_change; update apis set upstream_url = upstream_url || '/elsewhere'
          where name = 'listed'; alter table apis enable always trigger log_change; commit`,
@@ -244,7 +244,7 @@ describe('cluster', () => {
       expect(Buffer.from((await troop('cluster', 'keygen')).stdout, 'base64')).to.have.length(32)
     })
 
-    it('lists nodes that left, and drops a forced out one until it registers again', async () => {
+    it('lists nodes that left, and drops a force-removed node until it registers again', async () => {
       two.signal('SIGTERM')
       expect(await two.ended()).to.equal(0)
       await agree([one, three], 'alive', 'alive', 'left')
@@ -274,7 +274,7 @@ describe('cluster', () => {
       expect(await statuses(one)).to.deep.equal(['alive'])
       expect(await statuses(two)).to.deep.equal(['alive'])
       expect(await database.query('select name from nodes')).to.have.length(2)
-      // Registered and not reached: a write can't be complete.
+      // The other node is registered but not connected, so a write cannot be confirmed by all nodes.
       expect((await addApi(one, 'a')).headers.get('x-troop-applied')).to.equal('1/2')
       const [first, second] = [await nameOf(one), await nameOf(two)]
       const unreached = await troop('cluster', 'reachability', '-c', one.configPath)
@@ -286,7 +286,7 @@ describe('cluster', () => {
       await agree(nodes, ...alive(2))
     })
 
-    it('refuses a node with another key', async () => {
+    it('rejects a node with another cluster key', async () => {
       const key = (byte: number) => Buffer.alloc(32, byte).toString('base64')
       const [one, two] = [
         await group.start({ cluster: { encrypt: key(1) } }),

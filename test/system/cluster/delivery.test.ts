@@ -1,4 +1,5 @@
-// Each of the ways by which a change comes to a node, alone: whatever else is broken, it converges.
+// Tests each path by which a change reaches a node on its own: the cluster converges even if all other paths
+// are broken.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
@@ -6,7 +7,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { until } from '../../support/wait.ts'
 
-/** So long that no read of the head takes part. */
+/** An interval so long that polling the head of the log plays no part. */
 const never = '1h'
 const key = (byte: number) => Buffer.alloc(32, byte).toString('base64')
 
@@ -18,7 +19,7 @@ describe('change delivery to other nodes', () => {
   })
   afterEach(() => group.remove())
 
-  /** Two nodes; the second has `settings` over the first one's. */
+  /** Starts two nodes. `settings` override the defaults for the second node. */
   const pair = async (settings: JsonObject, second: JsonObject = {}) => {
     const one = await group.start({ cluster: settings })
     const two = await group.start({ cluster: { ...settings, ...second } })
@@ -28,7 +29,7 @@ describe('change delivery to other nodes', () => {
     node.askGateway('POST', '/services', { name: 'shop', url: group.upstream.url })
   const addRoute = (node: NodeProcess, name: string) =>
     node.askGateway('POST', '/services/shop/routes', { name, paths: [`/${name}`] })
-  /** Adds routes through one node and calls them through the other, until each is there. */
+  /** Adds routes through one node and calls them through the other, until each is served. */
   const travels = async (from: NodeProcess, to: NodeProcess) => {
     await addService(from)
     for (let i = 0; i < 5; i++) {
@@ -61,7 +62,7 @@ describe('change delivery to other nodes', () => {
     await travels(one, two)
   })
 
-  it('names the writer as lagging if it loses the datastore right after the commit @slow', async () => {
+  it('reports the writing node as lagging if it loses the datastore right after the commit @slow', async () => {
     const { database } = group
     const wire = await TcpProxy.to(database.host, database.port)
     try {

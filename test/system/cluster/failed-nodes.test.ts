@@ -1,4 +1,5 @@
-// Nodes that have vanished without a goodbye: what they cost a write and a deployment, and their removal.
+// Nodes that have disappeared without leaving the cluster: their effect on writes and deployments, and their
+// removal.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -21,7 +22,7 @@ describe('failed nodes', () => {
   before(async () => {
     group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
     line = resources.adopt(await CommandLine.on(group.database), (made) => made.remove())
-    // A paused node then counts as one that may answer.
+    // A paused node then counts as one that may still serve requests.
     one = await group.start({ cluster: { ...patientCluster, suspicion_timeout: '60s' } })
     two = await group.start()
     nameOfTwo = (await two.askGateway('GET', '/cluster')).body.node
@@ -59,7 +60,7 @@ describe('failed nodes', () => {
     return troop('config', 'apply', file, '--yes', ...flags)
   }
 
-  it("let a write pass nginx's defaults, and stand behind a paused node that may serve", async function () {
+  it("are truncated in X-Troop-Lagging to fit nginx's default buffers, and are listed after a paused node that may still serve", async function () {
     const program = requireProgram(this, 'nginx')
     await addDeadPods(80)
     const nginx = await Nginx.start(
@@ -87,7 +88,7 @@ describe('failed nodes', () => {
     expect(doubtful.headers.get('x-troop-warning')).to.include('paths[0]')
   })
 
-  it('are removed by one call of the Admin API, which takes no other status', async () => {
+  it('are removed by one call of the Admin API, which accepts no status other than failed', async () => {
     await addDeadPods(1)
     for (const path of ['/cluster/nodes', '/cluster/nodes?status=alive'])
       expect((await one.askGateway('DELETE', path)).status).to.equal(400)
@@ -98,7 +99,7 @@ describe('failed nodes', () => {
     expect(headers.get('x-troop-applied')).to.equal('2/2')
   })
 
-  it('stay if their heartbeat returns while many others are removed', async () => {
+  it('stay registered if their heartbeat returns while many others are removed', async () => {
     await eventually(async () => expect(await membersIn('failed')).to.deep.equal([]))
     await addDeadPods(30)
     const names = (await membersIn('failed')).map(({ name }) => String(name)).sort()
@@ -117,7 +118,7 @@ describe('failed nodes', () => {
     await eventually(async () => expect(await membersIn('failed')).to.deep.equal([]))
   })
 
-  it('are found by host or address, and several candidates are listed and stay', async () => {
+  it('are found by host or address, but are only listed, not removed, if several match', async () => {
     await addDeadPods(2)
     await addDeadPods(1)
     const twins = (await membersIn('failed'))
@@ -135,7 +136,7 @@ describe('failed nodes', () => {
     )
   })
 
-  it('fail an apply and an undo unless --allow-failed is given, and are named in both cases', async () => {
+  it('fail an apply and an undo unless --allow-failed is given, and are listed in both cases', async () => {
     const strict = await apply('cid')
     expect(strict.code).to.equal(3)
     expect(outputOf(strict)).to.include('2 of them have failed').and.include('cluster force-leave --failed')
@@ -169,7 +170,7 @@ describe('failed nodes', () => {
     }
   })
 
-  it('are no fault of the cluster once they have left, and have no lag', async () => {
+  it('do not count as a cluster problem once they have left, and show no lag', async () => {
     await eventually(async () => expect(await membersIn('failed')).to.deep.equal([]))
     two.signal('SIGTERM')
     await two.ended()

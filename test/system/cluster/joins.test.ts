@@ -1,5 +1,4 @@
-// Nodes that start in numbers, and those that join: in the middle of changes, or on a copy of another’s
-// directory.
+// Nodes that start together, and nodes that join during changes or with a copy of another node's directory.
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -72,7 +71,7 @@ describe('joining nodes', () => {
     expect(completed).to.equal(200)
   })
 
-  it('refuses a copied working directory while its owner runs', async () => {
+  it('rejects a copied working directory while its owner runs', async () => {
     const one = await group.start()
     const copy = await NodeProcess.prepare(group.database)
     group.nodes.push(copy)
@@ -83,14 +82,14 @@ describe('joining nodes', () => {
     )
     expect(copy.output).to.include('already running').and.not.include('no leave is announced')
     expect((await one.ask('GET', '/cluster')).body.total).to.equal(1)
-    // Its process gone, the name is free: as after a crash.
+    // Once the process has exited, its node name is free, as after a crash.
     one.signal('SIGKILL')
     await one.ended()
     await copy.launch()
     expect((await copy.ask('GET', '/cluster')).body.total).to.equal(1)
   })
 
-  it('gives a copied working directory a new name on another host name, and keeps the silent owner counted', async function () {
+  it('gives a copied working directory a new name on another host name, and keeps the unresponsive owner counted', async function () {
     requireNamespaces(this)
     const one = await group.start()
     const copy = await NodeProcess.prepare(group.database, {}, { through: onHost('clone_1') })

@@ -1,4 +1,4 @@
-// Reading one's own write elsewhere: real nodes on one datastore, written through one and read through
+// Read-your-writes across nodes: real nodes on one datastore, with writes through one node and reads through
 // another.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -9,16 +9,18 @@ import type { NodeProcess } from '../../support/node/node-process.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const rounds = 50
-/** Above every position here. */
+/** Higher than any log position in these tests. */
 const future = '1000000000'
-/** For positions that do arrive, which a busy machine can delay beyond the default of a second. */
+/**
+ * The wait time for positions that do arrive, which a busy machine can delay beyond the default of a second.
+ */
 const patientWait = '60s'
 
 describe('X-Troop-Min-Position', () => {
   let group: NodeGroup
   let one: NodeProcess
   let two: NodeProcess
-  /** Between the second node and the datastore. */
+  /** The TCP proxy between the second node and the datastore. */
   let wire: TcpProxy
   let pulls = 0
 
@@ -41,12 +43,12 @@ describe('X-Troop-Min-Position', () => {
     await wire.stop()
   })
 
-  // A connection of its own for each call, so that both workers take part.
+  // Each call uses a new connection, so that both workers take part.
   const from = (position: string) => ({
     headers: { 'x-troop-min-position': position, connection: 'close' },
   })
 
-  /** Writes through the first node without waiting for anybody else; resolves with the position. */
+  /** Writes through the first node without waiting for other nodes; resolves with the position. */
   async function write(method: string, path: string, body: object = {}): Promise<string> {
     const headers = { 'content-type': 'application/json', 'x-troop-wait': 'none' }
     const written = await fetch(`${one.admin}${path}`, { method, headers, body: JSON.stringify(body) })
@@ -54,14 +56,14 @@ describe('X-Troop-Min-Position', () => {
     return written.headers.get('x-troop-position') as string
   }
 
-  /** Writes past all nodes, so that none tells the others. */
+  /** Writes directly to the datastore, so that no node pushes the change to the others. */
   async function writeBySql(name: string, url: string): Promise<string> {
     await group.database.query('update apis set upstream_url = $2 where name = $1', [name, url])
     const [head] = await group.database.query('select max(position)::text as position from events')
     return head.position
   }
 
-  /** Has the second node take these settings. */
+  /** Applies these settings to the second node. */
   async function reload(settings: JsonObject): Promise<void> {
     const { length } = two.output
     await two.configure(settings)
@@ -104,7 +106,7 @@ describe('X-Troop-Min-Position', () => {
     expect((await two.call('/sql', from('soon'))).status).to.equal(400)
   })
 
-  it('causes a few pulls a second, however many requests wait for a missing position', async () => {
+  it('causes only a few log reads per second, however many requests wait for a missing position', async () => {
     await waitAtMost('5ms')
     const before = pulls
     const began = systemClock.monotonic()
@@ -129,7 +131,7 @@ describe('X-Troop-Min-Position', () => {
     }
   })
 
-  it('serves nothing older while the datastore is unreachable, but a newer state if another node has it', async () => {
+  it('serves nothing older than the requested position while the datastore is unreachable, but a newer state if another node has it', async () => {
     await waitAtMost('1s')
     const { url } = group.upstream
     // Both workers see the route.
@@ -137,7 +139,7 @@ describe('X-Troop-Min-Position', () => {
     await wire.stop()
     const pushed = await write('PATCH', '/apis/sql', { upstream_url: `${url}/pushed` })
     expect((await two.call('/sql', from(pushed))).body.url).to.equal('/pushed/sql')
-    // Of this one only the other node is notified; it hands it on once it is probed.
+    // Only the other node is notified of this change. It passes the change on when it is probed.
     const heard = await writeBySql('sql', `${url}/heard`)
     await until(async () => {
       const { status, body } = await two.call('/sql', from(heard))

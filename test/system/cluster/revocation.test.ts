@@ -1,5 +1,5 @@
-// The rights of docs/reference/revocation.md, on two real nodes: a right is taken away at one node, and its
-// holder is connected to the other. cluster-keys.test.ts has the row of the cluster key.
+// Tests the table of docs/reference/revocation.md on two real nodes: access is revoked at one node, while the
+// client is connected to the other. cluster-keys.test.ts covers the row for the cluster key.
 import { writeFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'
 import { connect as connectHttp2 } from 'node:http2'
@@ -20,7 +20,7 @@ import { requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { ask, connect } from '../../support/proxy/raw-http.ts'
 import { eventually, nextEvent } from '../../support/wait.ts'
 
-/** What a client shows to the gateway. Its consumer and the host of its route have its name. */
+/** The credentials that a client presents. Its consumer and the host of its route are named after it. */
 interface Holder {
   readonly name: string
   readonly headers?: Readonly<Record<string, string>>
@@ -31,7 +31,7 @@ const secretOf = (name: string) => `hush-0123456789-${name}`
 const lineOf = (name: string) => `${name}:${secretOf(name)}\n`
 const as = (name: string) => ({ authorization: `Bearer ${secretOf(name)}` })
 
-describe('taking a right away @slow', () => {
+describe('revoking access @slow', () => {
   let group: NodeGroup
   let line: CommandLine
   let one: NodeProcess
@@ -87,7 +87,7 @@ describe('taking a right away @slow', () => {
     })
   }
 
-  /** Asserts the cells that all rights of the proxy's clients share. */
+  /** Asserts the columns of that table that are the same for all credentials of proxy clients. */
   async function expectRevoked(holder: Holder, revoke: () => Promise<unknown>): Promise<void> {
     const client = await connectInAllWays(two.tlsPort, holder)
     const isResumed = holder.certificate === undefined
@@ -105,7 +105,7 @@ describe('taking a right away @slow', () => {
     }
   }
 
-  it('refuses a credential when its deletion returns', async () => {
+  it('rejects a credential as soon as its deletion returns', async () => {
     await addConsumerAndRoute('keyed', { name: 'key-auth' })
     await admin('POST', '/consumers/keyed/key-auth', { key: 'lost' })
     await expectRevoked({ name: 'keyed', headers: { apikey: 'lost' } }, () =>
@@ -114,7 +114,7 @@ describe('taking a right away @slow', () => {
   })
 
   for (const name of ['token', 'application']) {
-    it(`refuses an OAuth token and its refresh when the deletion of the ${name} returns`, async () => {
+    it(`rejects an OAuth token and its refresh token as soon as the deletion of the ${name} returns`, async () => {
       const config = { enable_authorization_code: true, global_credentials: true, provision_key: name }
       await addConsumerAndRoute(name, { name: 'oauth2', config })
       const client = { client_id: name, client_secret: 'secret' }
@@ -136,7 +136,7 @@ describe('taking a right away @slow', () => {
     })
   }
 
-  it('refuses the OAuth token of another service, until its binding is removed', async () => {
+  it('rejects the OAuth token of another service, until its binding is removed', async () => {
     const config = { enable_client_credentials: true }
     await addConsumerAndRoute('pay', { name: 'oauth2', config: { ...config, global_credentials: true } })
     await admin('POST', '/services', { name: 'demo', url: group.upstream.url })
@@ -173,18 +173,18 @@ describe('taking a right away @slow', () => {
     }
     const logOut = (name: string, cookie: string) => post(name, '/?session_logout=1', {}, 'Cookie', cookie)
 
-    it('refuses a stored session when its deletion returns', async () => {
+    it('rejects a stored session as soon as its deletion returns', async () => {
       const cookie = await logIn('deleted', 'kong')
       const [{ id }] = (await admin('GET', '/sessions')).data
       await expectRevoked({ name: 'deleted', headers: { cookie } }, () => admin('DELETE', `/sessions/${id}`))
     })
 
-    it('refuses a stored session when its logout returns', async () => {
+    it('rejects a stored session as soon as its logout returns', async () => {
       const cookie = await logIn('stored', 'kong')
       await expectRevoked({ name: 'stored', headers: { cookie } }, () => logOut('stored', cookie))
     })
 
-    it('refuses a copy of a cookie when its credential is deleted, but not after a logout', async () => {
+    it('rejects a copy of a cookie when its credential is deleted, but not after a logout', async () => {
       const cookie = await logIn('copied', 'cookie')
       expect((await logOut('copied', cookie)).status).to.equal(200)
       await expectRevoked({ name: 'copied', headers: { cookie } }, () => admin('DELETE', '/key-auths/copied'))
@@ -192,7 +192,7 @@ describe('taking a right away @slow', () => {
   })
 
   for (const name of ['removed', 'replaced']) {
-    it(`refuses a client certificate when its authority is ${name}`, async () => {
+    it(`rejects a client certificate when its authority is ${name}`, async () => {
       const authority = (role: string) => issuing.issue(`/CN=${role}`, { extensions: [isAuthority] })
       const old = authority('old')
       const { id } = await admin('POST', '/ca_certificates', { cert: old.cert })
@@ -221,14 +221,14 @@ describe('taking a right away @slow', () => {
       await node.logged(/"msg":"reloaded"/, from)
     }
 
-    /** Asks both Admin APIs, each on a new connection. */
+    /** Calls both Admin APIs, each on a new connection. */
     function statusesFor(token: string | undefined, node = two): Promise<number[]> {
       const headers = ['Host', 'localhost', ...(token ? ['Authorization', `Bearer ${token}`] : [])]
       const ports = [node.admin, node.gatewayAdmin].map(portOf)
       return Promise.all(ports.map(async (port) => (await ask(port, '/consumers', { headers })).status))
     }
 
-    it('admits nobody with empty files, at a start and after a reload', async () => {
+    it('admits nobody with empty token files, at startup and after a reload', async () => {
       expect(await statusesFor(undefined)).to.deep.equal([401, 401])
       await save('read', lineOf('oncall'))
       expect(await statusesFor(secretOf('oncall'))).to.deep.equal([200, 200])
@@ -238,7 +238,7 @@ describe('taking a right away @slow', () => {
       expect(await statusesFor(undefined)).to.deep.equal([401, 401])
     })
 
-    it('refuses comments and bad lines, and says why without a secret', async () => {
+    it('rejects comments and invalid lines in a token file, and reports why without printing a secret', async () => {
       await save('write', lineOf('carl'))
       await save(
         'write',
@@ -256,7 +256,7 @@ describe('taking a right away @slow', () => {
         expect(output).to.include('line 3 grants no access').and.not.include('hush')
     })
 
-    it("closes its connections, streams and unfinished writes, and leaves another token's write", async () => {
+    it("closes its connections, streams and unfinished writes, and lets another token's write finish", async () => {
       await save('write', lineOf('leaver') + lineOf('stayer') + lineOf('demoted'))
       const idle = await beginWrite(two.gatewayAdmin, 'leaver', 'early')
       expect(await idle.finish()).to.include(' 201 ')
@@ -275,7 +275,7 @@ describe('taking a right away @slow', () => {
       expect((await one.askGateway('GET', '/consumers/late', undefined, as('boss'))).status).to.equal(404)
     })
 
-    it('undoes the changes of a whole name alone, and says whom a part of a name has matched', async () => {
+    it('undoes only the changes of an exactly matching token name, and reports which name a partial match selected', async () => {
       const add = (name: string) => one.askGateway('POST', '/consumers', { username: `by-${name}` }, as(name))
       const undo = (by: string) =>
         line.run(['undo', '--since', '10m', '--by', by, '--yes', '-c', one.configPath])
@@ -292,7 +292,7 @@ describe('taking a right away @slow', () => {
         .and.include('by-lucia')
     })
 
-    it('refuses a token of the settings after a reload, on that node alone', async () => {
+    it('rejects a token that was removed from the settings after a reload, on that node alone', async () => {
       await save('write', lineOf('lucia'))
       const held = await beginWrite(one.gatewayAdmin, 'lucia', 'late')
       await one.configure({ admin_api_tokens: [lineOf('boss')] })
@@ -316,7 +316,7 @@ describe('taking a right away @slow', () => {
       expect(await statusesFor(secretOf('stayer'))).to.deep.equal([200, 200])
     })
 
-    it('refuses a token that is removed while the node drains', async () => {
+    it('rejects a token that is removed while the node drains', async () => {
       await save('write', lineOf('leaver'))
       await two.configure({ proxy: { drain_delay: '5m' } })
       await reload(two)
@@ -359,7 +359,7 @@ function pluginWaitingFor(path: string): string {
     }`
 }
 
-/** Returns each body and each message of a WebSocket as it arrives. */
+/** Echoes each body and each message of a WebSocket as it arrives. */
 async function startEchoService(): Promise<Server> {
   const server = createServer((request, response) => request.pipe(response))
   new WebSocketServer({ server }).on('connection', (socket) => {
@@ -375,7 +375,7 @@ async function connectInAllWays(port: number, { name, headers = {}, certificate 
   const fields = [['Host', name], ...Object.entries(headers)]
   const keptSockets = new Set<Socket>()
   const agent = new Agent({ keepAlive: true, maxSockets: 1 }).on('free', (socket) => keptSockets.add(socket))
-  const { session } = await askOnNewConnection({ ...tls, port }, fields)
+  const { session } = await requestOnNewConnection({ ...tls, port }, fields)
   const http2 = connectHttp2(`https://127.0.0.1:${port}`, tls).on('error', () => {})
   const stream = http2.request({ ':method': 'POST', ':authority': name, ...headers })
   const webSocket = new WebSocket(`wss://127.0.0.1:${port}`, { ...tls, headers: { host: name, ...headers } })
@@ -396,7 +396,7 @@ async function connectInAllWays(port: number, { name, headers = {}, certificate 
       const [kept, shared, { status, isResumed }] = await Promise.all([
         ask(port, '/', { tls, agent, headers: fields.flat() }),
         requestHttp2(http2, { ':authority': name, ...headers }),
-        askOnNewConnection({ ...tls, port, session }, fields),
+        requestOnNewConnection({ ...tls, port, session }, fields),
       ])
       return { keepAlive: kept.status, http2: shared.status, returning: status, isResumed }
     },
@@ -408,7 +408,7 @@ async function connectInAllWays(port: number, { name, headers = {}, certificate 
   }
 }
 
-async function askOnNewConnection(options: ConnectionOptions, fields: readonly string[][]) {
+async function requestOnNewConnection(options: ConnectionOptions, fields: readonly string[][]) {
   let session: Buffer | undefined
   const socket = connectTls({ host: '127.0.0.1', ...options }).on('session', (ticket) => {
     session = ticket

@@ -1,4 +1,5 @@
-// Shared commits on real nodes, where the writer does not get to push, and where the writers are data planes.
+// Shared commits (several writes in one transaction) on real nodes, where the writer fails before it pushes
+// the change, and where the writers are data planes.
 import { expect } from 'chai'
 import pg from 'pg'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
@@ -17,7 +18,7 @@ describe('a shared commit', () => {
   })
   afterEach(() => releases.disposeAsync())
 
-  /** Returns the function that frees the log. */
+  /** Returns the function that unlocks the log. */
   async function lockLog(database: TestDatabase): Promise<() => Promise<unknown>> {
     const psql = releases.adopt(new pg.Client(database), (client) => client.end())
     await psql.connect()
@@ -62,7 +63,7 @@ describe('a shared commit', () => {
     expect((await other.call('/shared')).status).to.equal(200)
   })
 
-  it('gives a write its usual answer after Postgres has ended its deadlock', async () => {
+  it('gives a write its normal response after Postgres has resolved its deadlock', async () => {
     const group = releases.adopt(await NodeGroup.make(), (made) => made.remove())
     const node = await group.start({})
     await node.askGateway('POST', '/consumers', { username: 'ann' })
@@ -71,7 +72,7 @@ describe('a shared commit', () => {
     await psql.query(
       `begin; set local deadlock_timeout = '1min'; insert into gateway_consumers (username) values ('bo')`,
     )
-    // The write holds its row, and waits for the other transaction's name.
+    // The write holds its row, and waits for the username that the other transaction has locked.
     const answer = node.askGateway('PATCH', '/consumers/ann', { username: 'bo' })
     const blocked = `select from pg_stat_activity where datname = current_database() and wait_event = 'transactionid'`
     await until(async () => (await group.database.query(blocked)).length === 1)
@@ -104,7 +105,7 @@ describe('a shared commit', () => {
     await untilWaiting(database, 3)
     await unlock()
     expect([(await company).status, (await next).status]).to.deep.equal([201, 200])
-    // This write takes its turn after a repetition of the abandoned one.
+    // This write is queued after any retry of the abandoned write.
     const last = await first.askGateway('PATCH', '/consumers/ann', { tags: ['last'] })
     expect(last.body.custom_id).to.equal('next')
   })
@@ -136,7 +137,7 @@ describe('a shared commit', () => {
     expect((await node.askGateway('PATCH', '/consumers/abandoned', { tags: ['a'] })).status).to.equal(404)
   })
 
-  it('has the tokens that a data plane issues at once, which all work on another one', async () => {
+  it('stores the tokens that a data plane issues concurrently, and all of them work on another data plane', async () => {
     const planes = releases.adopt(await Planes.make(), (made) => made.remove())
     const { database, upstream } = planes.group
     await database.query(`

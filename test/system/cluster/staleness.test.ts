@@ -1,5 +1,5 @@
-// Nodes that answer nothing once they can't be certain to know everything: with `on_stale: refuse` on all of
-// them, what a complete write has ended is served nowhere, whoever can't be reached.
+// Nodes that stop serving once they cannot be sure that they have all changes. With `on_stale: refuse` on all
+// nodes, nothing that a complete write has revoked is served anywhere, even by unreachable nodes.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
@@ -12,9 +12,9 @@ const maxStalenessMs = 5000
 describe('node with cluster.max_staleness', () => {
   let group: NodeGroup
   let wire: TcpProxy
-  /** Reaches the datastore directly. */
+  /** This node reaches the datastore directly. */
   let one: NodeProcess
-  /** Reaches it through the wire. */
+  /** This node reaches the datastore through a TCP proxy. */
   let cut: NodeProcess
 
   const settings = {
@@ -61,7 +61,7 @@ describe('node with cluster.max_staleness', () => {
     })
   })
 
-  /** Kept apart: the datastore is all that they have in common. */
+  /** The nodes are not connected to each other, and share only the datastore. */
   describe('and no connected member', () => {
     before(() => start(false))
     after(stop)
@@ -71,8 +71,8 @@ describe('node with cluster.max_staleness', () => {
     })
 
     /**
-     * A proof counts from the start of its read. So the first one after an outage can expire before the
-     * second arrives.
+     * A freshness check counts from the start of its read. So the first one after an outage can expire before
+     * the second arrives.
      */
     async function firstServedUrl(): Promise<string | undefined> {
       const { body } = await retryUntil(
@@ -104,7 +104,7 @@ describe('node with cluster.max_staleness', () => {
       await until(async () => (await cut.ask('GET', '/ready')).status === 200)
     })
 
-    it('counts as lagging after it was forced out, as long as it may serve', async () => {
+    it('counts as lagging after it was force-removed, as long as it may serve', async () => {
       const { length } = cut.output
       wire.isolate()
       await one.ask('DELETE', `/cluster?name=${encodeURIComponent(await nameOf(cut))}`)
@@ -112,7 +112,7 @@ describe('node with cluster.max_staleness', () => {
       expect(first.headers.get('x-troop-applied')).to.equal('1/2')
       expect(first.headers.get('x-troop-lagging')).to.equal(await nameOf(cut))
       await until(async () => (await change()).headers.get('x-troop-applied') === '1/1')
-      // From here on a write is complete: then it must not serve what was before.
+      // From here on, writes count as complete without this node, so it must not serve older state.
       expect((await cut.call('/a')).status).to.equal(503)
       wire.reconnect()
       await cut.logged(/it has registered anew/, length)

@@ -58,7 +58,7 @@ describe('the reports of a cluster with zones', () => {
     expect(headers.get('x-troop-warning')).to.include('prefer-same-zone has no effect')
   })
 
-  it('know the zone of a node that has failed before anybody listed it', async () => {
+  it('show the zone of a node that has failed before anybody listed it', async () => {
     edge.signal('SIGKILL')
     await edge.ended()
     const members = await retryUntil(

@@ -1,4 +1,4 @@
-// Callers, and the writes that revoke or grant their access. No caller changes twice, so each status tells
+// Callers, and the writes that revoke or grant their access. No caller changes twice, so each status shows
 // whether a node has the change.
 import type { JsonObject } from '../../../src/base/json.ts'
 import { idIn } from '../../support/datastore/numbered-rows.ts'
@@ -23,7 +23,7 @@ type Kind = (consumer: string, key: string) => Omit<Change, 'callers'>
 const revoking = { before: 200, after: 401 }
 const excluding = { before: 200, after: 403 }
 
-/** A consumer's number modulo 7 selects its kind, here and in `population`. */
+/** A consumer's number modulo 7 selects its kind of credential, here and in `population`. */
 const singleKinds: readonly Kind[] = [
   (path, key) => ({ ...revoking, request: ['DELETE', `${path}/key-auth/${key}`] }),
   (path) => ({ ...revoking, request: ['DELETE', path] }),
@@ -38,8 +38,8 @@ const singles = Math.ceil(1000 * loadShare) * singleKinds.length
 const isSingle = (...kinds: readonly number[]) => `(i <= ${singles} and i % 7 in (${kinds}))`
 
 /**
- * Each is one transaction. Even ones prune tagged keys, and odd ones delete a consumer group. Workers get
- * those with more than 1,000 events ahead of time.
+ * Bulk changes, each in one transaction. Even ones prune tagged keys, and odd ones delete a consumer group.
+ * Workers receive changes with more than 1,000 events ahead of time.
  */
 const bulkSizes = [100, 100, 1200, 1200, 100, 100, 100, 100, 100, 100, 100, 100]
 
@@ -102,7 +102,7 @@ export const singleChanges: readonly Change[] = Array.from({ length: singles }, 
   return { callers: [caller], ...kind(`/consumers/caller-${caller}`, keyOf(caller)) }
 })
 
-/** An empty file would be refused. */
+/** An empty file would be rejected. */
 function fileFor(name: string): JsonObject {
   return {
     name: 'kong.json',

@@ -1,4 +1,4 @@
-// Notes which node has confirmed which change, and judges each response by that.
+// Records which node has confirmed which change, and checks each response against that.
 //
 // A node that has confirmed a position has all changes up to it. A request that is sent afterwards must get
 // the new status. A request that ends before the write begins must get the old one.
@@ -25,20 +25,20 @@ export class Ledger {
     this.#positions.set(change, Number.POSITIVE_INFINITY)
   }
 
-  /** Notes the response to a write, and returns the nodes that it does not name as lagging. */
+  /** Records the response to a write, and returns the nodes that it does not list as lagging. */
   confirm(change: Change, { headers }: TestResponse, serving: readonly NodeProcess[]): NodeProcess[] {
     const position = Number(headers.get('x-troop-position'))
     if (!(position > 0)) throw new Error(`no position for ${change.request.slice(0, 2).join(' ')}`)
     this.#positions.set(change, position)
     const lagging = headers.get('x-troop-lagging') ?? ''
-    // The name of a node has its address, and that of a data plane has a mark instead.
+    // A node's name contains its cluster address, or `data-plane` for a data plane.
     const confirmers = serving.filter((node) => !lagging.includes(`_${node.clusterAddress ?? 'data-plane'}_`))
     for (const node of confirmers)
       this.#confirmed.set(node, Math.max(position, this.#confirmed.get(node) ?? 0))
     return confirmers
   }
 
-  /** Sends a request. Returns false if the node is down or answers 503, which the promise allows. */
+  /** Sends a request. Returns false if the node is down or returns 503, which the guarantee allows. */
   async check(node: NodeProcess, caller: number): Promise<boolean> {
     const change = this.#changes.get(caller)
     const position = (change && this.#positions.get(change)) ?? Number.POSITIVE_INFINITY

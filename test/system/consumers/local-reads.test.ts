@@ -1,4 +1,4 @@
-// A control plane and its data plane, whose statements for Postgres pass a relay that notes lookups.
+// A control plane and its data plane, whose statements for Postgres pass a relay that records lookups.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -16,7 +16,7 @@ import { ProxyClient } from './proxy-client.ts'
 
 interface Kind {
   readonly name: string
-  /** Also the path of its route. */
+  /** The name of the plugin, which is also the path of its route. */
   readonly plugin: string
   readonly status: number
   headersOf(caller: number): HeaderValues
@@ -139,7 +139,7 @@ const requestsAtOnce = 8
 const readsTable = new RegExp(`from "gateway_(${population.tables.map(([name]) => name).join('|')})" entity`)
 const readsPage = /order by entity\.id limit/
 
-describe('requests on nodes with a complete copy', function () {
+describe('requests on nodes with a complete local copy', function () {
   this.timeout(900_000)
   const releases = new AsyncDisposableStack()
   const lookups: string[] = []
@@ -172,7 +172,7 @@ describe('requests on nodes with a complete copy', function () {
       ...patientPostgres,
     }
     writer = await cluster.startControlPlane({ workers: 1, cluster: { ack_timeout: '1s' } })
-    // Without the key filter, the copy must also answer for unknown keys.
+    // Without the key filter, the copy must also resolve lookups of unknown keys.
     controlPlane = await cluster.startControlPlane({ postgres, filter_keys_max: 0 })
     dataPlane = await cluster.startDataPlane([controlPlane])
     await cluster.untilWhole()
@@ -197,7 +197,7 @@ describe('requests on nodes with a complete copy', function () {
     ['control plane', () => controlPlane, 10_000],
     ['data plane', () => dataPlane, 12_000],
   ] as const)
-    it(`answer cached requests while the disk of a ${name} stalls, and ask Postgres for the others`, async () => {
+    it(`are served from the cache while the disk of a ${name} stalls, and query Postgres on a cache miss`, async () => {
       const node = nodeOf()
       const cached = numbers(100, 117).filter((i) => i % 10 !== 9)
       const askForCached = () => unexpectedStatuses([node], Array.from({ length: 50 }, () => cached).flat())
@@ -256,7 +256,7 @@ describe('requests on nodes with a complete copy', function () {
     return result
   }
 
-  /** A write may name a node whose disk stalls. */
+  /** A write may list a node whose disk stalls as lagging. */
   function failureOf([line, body]: Write): Promise<string | undefined> {
     const [method, path] = line.split(' ') as [string, string]
     const answer = writer.askGateway(method, path, body)

@@ -20,7 +20,7 @@ type Fault = (meanwhile: () => Promise<void>) => Promise<void>
 const writers = 20
 const readersPerNode = 3
 
-/** A write names a paused node after this time. */
+/** A write lists a paused node as lagging after this time. */
 const hasty = { ...patientCluster, ack_timeout: '1s' }
 
 describe('revocations among 20,000 consumers', function () {
@@ -43,7 +43,7 @@ describe('revocations among 20,000 consumers', function () {
     await primary.query('select pg_reload_conf()')
     const url = `postgres://troop:secret@127.0.0.1:${primary.port},127.0.0.1:${standby.port}/postgres`
     const settings = { postgres: { url }, cluster: hasty }
-    // Without the key filter, the copy must also answer for deleted keys.
+    // Without the key filter, the copy must also resolve lookups of deleted keys.
     const unfiltered = { ...settings, filter_keys_max: 0 }
     controlPlanes = [await cluster.startControlPlane(settings), await cluster.startControlPlane(unfiltered)]
     dataPlane = await cluster.startDataPlane(controlPlanes, { cluster: hasty, filter_keys_max: 0 })
@@ -73,14 +73,14 @@ describe('revocations among 20,000 consumers', function () {
       await cluster.disk.untilBlocked('writes')
       await cluster.disk.resume()
     }
-  /** The node goes on confirming changes, while its readers find the rows from before them. */
+  /** The node keeps confirming changes, while its readers find the rows from before them. */
   const lagging = (node: NodeProcess) => stalled(join(copyDirOf(node), rowsFile), 'writes')
 
   const failover: Fault = async (meanwhile) => {
     await Promise.all([meanwhile(), primary.crash().then(() => standby.promote())])
   }
 
-  it('get no stale response while nodes are killed, paused and restarted, disks stall and Postgres fails over', async () => {
+  it('cause no stale response while nodes are killed, paused and restarted, disks stall and Postgres fails over', async () => {
     const [first, second] = controlPlanes
     const faults = [
       lagging(first),
@@ -117,7 +117,7 @@ describe('revocations among 20,000 consumers', function () {
     expect(ledger.counts.unanswered).to.be.below(ledger.counts.requests / 10)
   })
 
-  it('miss the cache in nearly every request', async () => {
+  it('are tested with a cache miss in nearly every request', async () => {
     const [node] = controlPlanes
     const misses = async () => (await metricsOf(node)).value('troop_cache_misses_total', { level: 'workers' })
     const before = await misses()
@@ -155,7 +155,7 @@ describe('revocations among 20,000 consumers', function () {
 
   async function make(change: Change): Promise<void> {
     const sample = change.callers.filter((_, i) => i % 20 === 0)
-    // Each node is asked twice at once, which reaches both workers more often than not.
+    // Each node gets two requests at once, which reaches both workers more often than not.
     const checkOn = (nodes: readonly NodeProcess[]) => {
       const present = nodes.filter((node) => !away.has(node))
       return Promise.all(
@@ -169,7 +169,7 @@ describe('revocations among 20,000 consumers', function () {
     await checkOn(ledger.confirm(change, answer, cluster.nodes))
   }
 
-  /** A failed write may have been stored. Its repetition then has no position, so a later write gives one. */
+  /** A failed write may have been stored. Its retry then has no position, so a later write gives one. */
   async function write({ request }: Change): Promise<TestResponse> {
     const answer = await ask(...request)
     if (answer && answer.status < 300) return answer
@@ -193,7 +193,7 @@ describe('revocations among 20,000 consumers', function () {
     return node.askGateway(...request).catch(() => undefined)
   }
 
-  /** Finds what a node has missed while it was named as lagging. */
+  /** Finds what a node has missed while it was listed as lagging. */
   async function checkEveryChange(): Promise<void> {
     const last = bulkChanges[0] as Change
     await retryUntil(

@@ -1,5 +1,5 @@
-// The datastore goes away and comes back, for a node without a local copy (resume.test.ts has one with):
-// cached traffic does not notice, nothing unknown is called absent.
+// A datastore outage and recovery, for a node without a local copy (resume.test.ts covers nodes with one).
+// Cached traffic is unaffected, and a row that cannot be looked up is never treated as missing.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
@@ -8,7 +8,9 @@ import { NodeProcess } from '../../support/node/node-process.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { until } from '../../support/wait.ts'
 
-/** Long enough for every connection to be found dead and for each kind of retry to be at its longest wait. */
+/**
+ * Long enough for every connection to be found dead and for each kind of retry to reach its longest backoff.
+ */
 const outageMs = 20_000
 
 describe('datastore outage', () => {
@@ -31,7 +33,7 @@ describe('datastore outage', () => {
     await node.askGateway('POST', '/routes/guarded/plugins', { name: 'key-auth' })
     await node.askGateway('POST', '/consumers', { username: 'bob' })
     for (const key of ['warm', 'cold']) await node.askGateway('POST', '/consumers/bob/key-auth', { key })
-    // What was written before a node starts, it has not heard of.
+    // The node gets no event for rows that were written before it started.
     node.signal('SIGTERM')
     await node.ended()
     await node.launch()

@@ -1,4 +1,4 @@
-// The steps of docs/reference/recovery.md, and the reads of the Admin APIs while Postgres is away.
+// The steps of docs/reference/recovery.md, and the reads of the Admin APIs while Postgres is unreachable.
 
 import { execFile } from 'node:child_process'
 import { cp, readFile } from 'node:fs/promises'
@@ -122,7 +122,7 @@ describe('a lost database', () => {
     await server?.remove()
   })
 
-  it('leaves both Admin APIs able to read from the copy, and to say so', async () => {
+  it('still lets both Admin APIs read from the local copy, and their responses indicate that', async () => {
     for (const { status, headers } of [await gateway('GET /routes/shop'), await apis('GET /apis/v1')])
       expect([status, headers.get(copyHeader)]).to.eql([200, position])
     expect((await gateway('GET /config')).body.config).to.equal(exportBefore)
@@ -132,7 +132,7 @@ describe('a lost database', () => {
     }
   })
 
-  it('lets no write, plan or look at the past use the copy', async () => {
+  it('does not let writes, plans or history reads use the local copy', async () => {
     const files = [{ name: 'kong.yml', text: exportBefore }]
     const answers = [
       await gateway('DELETE /routes/absent'),
@@ -149,7 +149,7 @@ describe('a lost database', () => {
     expect(stderr).to.include(`change ${position},`).and.include('2 of apis').and.not.include('!')
   })
 
-  it('gives the same file from the folder of a killed node, which then starts from its copy and reads it', async () => {
+  it('can also be exported from the folder of a killed node, which then starts and reads from its local copy', async () => {
     node.signal('SIGKILL')
     await node.ended()
     const folder = join(node.dir, 'elsewhere')
@@ -165,7 +165,7 @@ describe('a lost database', () => {
     expect(stderr).to.include(`local copy, at change ${position}`)
   })
 
-  it('comes back by an import under traffic, with every row, id, key and password', async () => {
+  it('is restored by an import under traffic, with every row, id, key and password', async () => {
     const traffic = new Traffic(node, ['/key-auth?apikey=brief'])
     await server.start()
     await node.logged(/the start from the local copy is completed/)

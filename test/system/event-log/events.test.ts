@@ -1,4 +1,4 @@
-// Real nodes: what is written through one of them arrives on a stream of another.
+// On real nodes, a write through one node appears on the event stream of another.
 import { expect } from 'chai'
 import { EventClient } from '../../support/admin/event-client.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -76,7 +76,7 @@ describe('event stream', () => {
     expect(client.response.complete).to.equal(true)
     await two.launch()
     const again = await listen(client.lastId)
-    // What a node says of itself when it leaves, and when it is back.
+    // The events that a node writes about itself when it leaves and when it returns.
     const statuses = () => [...client.events.slice(1), ...again.events].map(({ data }) => data.new.status)
     await eventually(() => expect(statuses().length).to.be.at.least(3))
     expect(statuses()).to.deep.equal(['leaving', 'left', 'alive'])

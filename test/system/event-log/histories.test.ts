@@ -1,5 +1,5 @@
-// What the datastore itself does to a cluster: a replica that lags, a restart in the middle, a log that loses
-// its tail.
+// How a cluster handles datastore failures: a lagging replica, a Postgres restart, and a log that loses its
+// newest events.
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -62,14 +62,14 @@ describe('cluster during datastore failures', () => {
       const written = await writer.ask('POST', '/consumers/bob/key-auth', { key: `key-${i}` })
       expect(written.headers.get('x-troop-applied')).to.equal('2/2')
       expect(await statusOf(reader, `/guarded?apikey=key-${i}`), `created ${i}`).to.equal(200)
-      // So that the answer must come from the datastore again.
+      // This forces the next lookup to go to the datastore.
       await reader.ask('DELETE', `/cache/keyauth_credentials:key-${i}`)
       await writer.ask('DELETE', `/consumers/bob/key-auth/${written.body.id}`)
       expect(await statusOf(reader, `/guarded?apikey=key-${i}`), `deleted ${i}`).to.equal(403)
     }
   })
 
-  it('serves traffic during a restart of Postgres, refuses writes, and accepts them again', async () => {
+  it('serves traffic during a restart of Postgres, rejects writes, and accepts them again', async () => {
     const [one, two] = [await start(), await start()]
     await joined(one)
     await addApi(one, 'b')
@@ -88,11 +88,11 @@ describe('cluster during datastore failures', () => {
     await joined(two)
   })
 
-  it('detects that its datastore has lost the newest changes, and agrees with it again', async () => {
+  it('detects that its datastore has lost the newest changes, and resynchronizes with it', async () => {
     const one = await start()
     await addApi(one, 'kept')
     const putBack = await copyData(server)
-    // Registers after the copy was made: of that the datastore will know nothing either.
+    // This node registers after the copy was made, so the restored datastore will lack its registration too.
     const two = await start()
     await joined(one)
     for (const name of ['x', 'y', 'z']) await addApi(two, name)
@@ -102,7 +102,7 @@ describe('cluster during datastore failures', () => {
     await putBack()
     for (const node of nodes) {
       await eventually(async () => expect(await statusOf(node, '/x')).to.equal(404))
-      // It may have to be read anew, from a datastore that the node has only just found again.
+      // The row may have to be read again, from a datastore to which the node has only just reconnected.
       await eventually(async () => expect(await statusOf(node, '/kept')).to.equal(200))
     }
     const logs = join(one.dir, 'work', 'logs')
@@ -114,7 +114,7 @@ describe('cluster during datastore failures', () => {
     expect(JSON.parse(lost)).to.include({ unknown_until: null })
     expect(lost).to.include('keyauth_credentials').and.include('"/x"').and.not.include('"/kept"')
     expect(lost + one.output).to.not.include('secret-of-bob')
-    // Other changes at the positions of those that were lost.
+    // New changes reuse the positions of the lost ones.
     await joined(two)
     await addApi(one, 'w')
     for (const node of nodes) {
@@ -127,7 +127,7 @@ describe('cluster during datastore failures', () => {
       expect(status).to.equal('alive')
       expect(life).to.be.at.most(head)
     }
-    // Nobody went on registering: that would be an event, and a purge, each second.
+    // No node keeps re-registering, which would cause an event and a cache purge each second.
     const registrations = await database.query(
       `select from events where body::jsonb ->> 'entity' = 'nodes' and position > 0`,
     )

@@ -1,4 +1,4 @@
-// A running node that keeps its log as long as its configuration says.
+// A running node prunes its event log to the configured length.
 import { expect } from 'chai'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'

@@ -1,4 +1,4 @@
-// Admin routes that no other test of `npm test` has (test/runner/everyday.test.ts names the missing ones).
+// Admin routes that no other test of `npm test` covers (test/runner/everyday.test.ts lists the missing ones).
 import { X509Certificate } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -33,7 +33,7 @@ describe('Admin routes of a cluster', () => {
     }
   }
 
-  it('lead from a certificate to its names, services and upstreams, and back', async () => {
+  it('link from a certificate to its names, services and upstreams, and back', async () => {
     const stored = await add('/certificates', { cert: sitesCertificate, key: sitesCertificateKey })
     const { id } = stored
     const sni = await add(`/certificates/${id}/snis`, { name: 'shop.example' })
@@ -49,7 +49,7 @@ describe('Admin routes of a cluster', () => {
     await expectAt(stored, '/services/mutual/client_certificate', '/upstreams/mutual/client_certificate')
   })
 
-  it('lead from a plugin to its route, service and consumer, and back', async () => {
+  it('link from a plugin to its route, service and consumer, and back', async () => {
     const route = (await cluster.addRoute('owned')).body
     const consumer = await add('/consumers', { username: 'owner' })
     const owners = { route: { id: route.id }, service: route.service, consumer: { id: consumer.id } }
@@ -60,7 +60,7 @@ describe('Admin routes of a cluster', () => {
     await expectAt(consumer, `/plugins/${plugin.id}/consumer`)
   })
 
-  it('lead from a consumer group to its members and plugins, and back', async () => {
+  it('link from a consumer group to its members and plugins, and back', async () => {
     const group = await add('/consumer_groups', { name: 'gold' })
     const consumer = await add('/consumers', { username: 'member' })
     const plugin = await add('/consumer_groups/gold/plugins', { name: 'request-termination' })
@@ -90,7 +90,7 @@ describe('Admin routes of a cluster', () => {
     expect((await read('/consumer_group_consumers')).data).to.deep.equal([])
   })
 
-  it('store vaults, keys and sets of keys', async () => {
+  it('store vaults, keys and key sets', async () => {
     await expectAt(await add('/vaults', { name: 'env', prefix: 'own' }), '/vaults', '/vaults/own')
     const set = await add('/key-sets', { name: 'ring' })
     const publicKey = new X509Certificate(certificate).publicKey.export({ type: 'spki', format: 'pem' })
@@ -103,7 +103,7 @@ describe('Admin routes of a cluster', () => {
     await expectAt(set, '/key-sets', '/key-sets/ring', '/keys/first/set')
   })
 
-  it('mark a target by its host name or by any spelling of its address, also in the metrics of streams', async () => {
+  it("set a target's health by its host name or any spelling of its address, which stream metrics also show", async () => {
     await add('/upstreams', { name: 'named', healthchecks: { passive: { unhealthy: { http_failures: 5 } } } })
     for (const [target, address] of [
       ['localhost:81', 'localhost:81'],
@@ -188,7 +188,7 @@ describe('Admin routes of a cluster', () => {
     expect((await ask('GET', path)).status).to.equal(404)
   })
 
-  it('say that acme is not configured', async () => {
+  it('report that acme is not configured', async () => {
     for (const path of ['/acme/certificates', '/acme/certificates/shop.example'])
       expect((await ask('GET', path)).body).to.include({ message: 'The acme plugin is not configured' })
   })
@@ -197,7 +197,7 @@ describe('Admin routes of a cluster', () => {
     expect((await read('/timers')).worker).to.deep.equal({ id: 0, count: 1 })
   })
 
-  it('change the log level, and give it back', async () => {
+  it('change the log level, and restore it', async () => {
     for (const path of [
       '/debug/node/log-level/debug',
       '/debug/cluster/log-level/debug',
@@ -216,7 +216,7 @@ describe('Admin routes of a cluster', () => {
     expect((await read('/config/from-apis')).config).to.include('name: former')
   })
 
-  it('explain a request that no route takes', async () => {
+  it('explain a request that matches no route', async () => {
     expect(await add('/explain', { url: 'http://localhost/nowhere' })).to.include({ outcome: 'unmatched' })
   })
 

@@ -1,5 +1,5 @@
-// The promise of a write on real nodes: every node has it or is named, also when Postgres or a node goes
-// away.
+// The write guarantee on real nodes: every node has the write or is listed as lagging, even when Postgres or
+// a node is unreachable.
 
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -48,7 +48,7 @@ describe('a cluster of two nodes', () => {
     ['Kong 3', 'askGateway'],
     ['Kong 0.8', 'ask'],
   ] as const) {
-    it(`shows a read token no key, and refuses its writes, in the Admin API of ${name}`, async () => {
+    it(`hides keys from a read-only token, and rejects its writes, in the Admin API of ${name}`, async () => {
       const { two } = cluster
       const path = `/consumers/${api}/key-auth`
       await two[api]('POST', '/consumers', { username: api }, asWriter)
@@ -60,7 +60,7 @@ describe('a cluster of two nodes', () => {
     })
   }
 
-  it('shows by commands that the nodes are alive, reach each other and agree', async () => {
+  it('shows through commands that the nodes are alive, reach each other and agree', async () => {
     const position = Number((await cluster.addRoute('agreed')).headers.get('x-troop-position'))
     expect(await cluster.troop('cluster', 'members')).to.match(/^(\S+ +127\.0\.0\.1:\d+ +alive .+\n){2}$/)
     const { members } = JSON.parse(await cluster.troop('cluster', 'positions', '--json'))
@@ -70,7 +70,7 @@ describe('a cluster of two nodes', () => {
     expect(await cluster.troop('cluster', 'verify')).to.include('[OK]')
   })
 
-  it('generates a key, and activates none that the nodes lack', async () => {
+  it('generates a keyring key, and refuses to activate a key that the nodes lack', async () => {
     const { stdout: key, stderr } = await cluster.line.run(['keyring', 'generate'])
     const { id } = new SealingKey(key)
     expect(key).to.match(/^\S{44}\n$/)
@@ -100,7 +100,7 @@ describe('a cluster of two nodes', () => {
     expect(headers.get('x-troop-applied')).to.equal('2/2')
   })
 
-  it('names a killed node until it is removed, and the node has the missed write after its start', async () => {
+  it('lists a killed node as lagging until it is removed, and the node has the missed write after it restarts', async () => {
     const { two } = cluster
     await cluster.addRoute('missed')
     two.signal('SIGKILL')
@@ -116,7 +116,7 @@ describe('a cluster of two nodes', () => {
     expect(await statusesOf('/alone')).to.deep.equal([200, 200])
   })
 
-  it('restarts a node without Postgres, which serves from its local copy and refuses a revoked key', async () => {
+  it('restarts a node without Postgres, which serves from its local copy and rejects a revoked key', async () => {
     const { two } = cluster
     await cluster.addRoute('kept')
     await cluster.write('POST', '/routes/kept/plugins', { name: 'key-auth' })
@@ -140,7 +140,7 @@ describe('a cluster of two nodes', () => {
     expect((await two.askGateway('POST', '/consumers', { username: 'eve' }, asWriter)).status).to.equal(201)
   })
 
-  /** A node starts from its copy only with a lease for its present life. */
+  /** A node starts from its copy only with a lease for its current generation (registration number). */
   async function hasLease(node: NodeProcess): Promise<boolean> {
     const { receiptFile, controlFile } = workingDirAt(join(node.dir, 'work'))
     const { leaseEndsAt, registration } =

@@ -1,4 +1,4 @@
-// The commands that change the gateway and look back, on a running cluster.
+// The commands that change the gateway and show its history, on a running cluster.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -31,7 +31,7 @@ describe('commands for the configuration of a cluster', () => {
     expect((await cluster.two.call('/planned')).status).to.equal(404)
   })
 
-  it('applies a file on every node, exports it, lists the change and takes it back', async () => {
+  it('applies a file on every node, exports it, lists the change and undoes it', async () => {
     const applied = await cluster.troop(
       'config',
       'apply',
@@ -74,19 +74,19 @@ describe('commands for the configuration of a cluster', () => {
     }
   })
 
-  it('explains which route takes a request', async () => {
+  it('explains which route matches a request', async () => {
     await cluster.addRoute('explained')
     const explained = await cluster.troop('explain', 'http://localhost/explained/7')
     expect(explained).to.include(`explained takes it, sent to ${cluster.upstream.url}/7`)
   })
 
-  it('says that its database has no tables of Kong to import', async () => {
+  it('reports that its database has no Kong tables to import', async () => {
     const { code, stdout, stderr } = await cluster.line.troop('config', 'import-kong', '--dry-run')
     expect(code).to.equal(1)
     expect(stdout + stderr).to.match(/no .*tables.*Kong|no .*Kong.*tables/i)
   })
 
-  it('turns an API into a service and a route', async () => {
+  it('converts a Kong 0.8 API into a service and a route', async () => {
     const api = { name: 'legacy', request_path: '/legacy', upstream_url: cluster.upstream.url }
     await cluster.one.ask('POST', '/apis', api, asWriter)
     const { services } = parse(await cluster.troop('config', 'from-apis'))

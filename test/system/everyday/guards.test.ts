@@ -1,6 +1,6 @@
-// The parts of a node are tested with options that the test supplies. These tests check the supplier: a real
-// node has all guards on, and each must refuse one request and pass a similar one. Each setting with
-// `guard: true` needs a case here.
+// Component tests supply their own options. These tests check that a real node passes its settings to the
+// components: with all security settings on, each must reject one request and accept a similar one. Each
+// setting with `guard: true` needs a case here.
 import { readdir, readFile, symlink } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
@@ -28,7 +28,9 @@ type Cases = Partial<Record<SettingName, readonly [claim: string, check: () => P
 
 const ownPage = 'https://admin.example.com'
 
-/** The limits of size are below their defaults, so that a case fails if its setting does not arrive. */
+/**
+ * The size limits are below their defaults, so that a case fails if its setting does not reach the component.
+ */
 const guards = {
   enforce_rbac: true,
   admin_api_insecure: false,
@@ -49,7 +51,7 @@ const guards = {
   'lua.modules': ['resty.http'],
   'lua.instructions_max': 200_000,
   'lua.memory_max': 32,
-  // Only instructions and memory may end the Lua of a case, however slow the machine is.
+  // Only the instruction and memory limits may stop the Lua of a case, however slow the machine is.
   'lua.cpu_time_max': '1m',
   'postgres.ssl.enabled': true,
   'postgres.ssl.verify': true,
@@ -215,11 +217,11 @@ const serverCases: Cases = {
   ],
   'postgres.ssl.enabled': [
     'refuses a Postgres without TLS',
-    () => expectRefusedPostgres(undefined, /does not support SSL/),
+    () => expectPostgresRejected(undefined, /does not support SSL/),
   ],
   'postgres.ssl.verify': [
     'refuses a Postgres with an unknown certificate',
-    () => expectRefusedPostgres(guarded.selfSigned, /self-signed certificate/),
+    () => expectPostgresRejected(guarded.selfSigned, /self-signed certificate/),
   ],
 }
 
@@ -312,15 +314,17 @@ const peerCases: Cases = {
   cluster_mtls: [
     'refuses a data plane whose certificate the authority has not signed',
     async () => {
-      expect(await greetingFor('listed', {})).to.include('is not signed by a CA')
-      expect(await greetingFor('listed', { by: guarded.authority })).to.equal('')
+      expect(await linkRejectionFor('listed', {})).to.include('is not signed by a CA')
+      expect(await linkRejectionFor('listed', { by: guarded.authority })).to.equal('')
     },
   ],
   cluster_allowed_common_names: [
     'refuses a data plane with another name',
     async () => {
-      expect(await greetingFor('unlisted', { by: guarded.authority })).to.include('has a common name that')
-      expect(await greetingFor('listed', { by: guarded.authority })).to.equal('')
+      expect(await linkRejectionFor('unlisted', { by: guarded.authority })).to.include(
+        'has a common name that',
+      )
+      expect(await linkRejectionFor('listed', { by: guarded.authority })).to.equal('')
     },
   ],
 }
@@ -336,27 +340,27 @@ const casesAfterRestart: Cases = {
   ],
   'cluster.on_stale': [
     'refuses traffic while the node may have missed changes',
-    () => expectRefusedWhileStale(() => proxyStatus('/plain')),
+    () => expectRejectedWhileStale(() => proxyStatus('/plain')),
   ],
   'cluster.max_staleness': [
     'refuses users once the node may have missed their revocation',
     async () => {
       const token = await addReader('bob')
-      await expectRefusedWhileStale(() => adminStatus(token, 'GET /userinfo'))
+      await expectRejectedWhileStale(() => adminStatus(token, 'GET /userinfo'))
     },
   ],
 }
 
 const cases = { ...adminCases, ...clientCases, ...serverCases, ...secretCases, ...luaCases, ...peerCases }
 
-describe('the settings that are guards', () => {
-  it('have a case each, and no other setting has one', () => {
+describe('the security settings', () => {
+  it('each have a test case, and no other setting has one', () => {
     const marked = settingsList.filter(([, { guard }]) => guard).map(([name]) => name)
     expect(Object.keys({ ...cases, ...casesAfterRestart })).to.have.members(marked)
   })
 })
 
-describe('a node with all guards on', () => {
+describe('a node with all security settings on', () => {
   before(async function () {
     requireProgram(this, 'openssl')
     guarded = new HardenedNode()
@@ -367,7 +371,7 @@ describe('a node with all guards on', () => {
 
   for (const [setting, [claim, check]] of Object.entries(cases)) it(`${setting}: ${claim}`, check)
 
-  it('answers the removal of a target only after waiting for its open request', async () => {
+  it('responds to the removal of a target only after waiting for its open request', async () => {
     await guarded.write('POST /upstreams', { name: 'pool' })
     await guarded.addRoute('pooled', undefined, 'http://pool')
     // A busy machine can make any write as slow as the wait of 100 ms, so a round counts only if the write
@@ -483,7 +487,7 @@ function statusOfWrite(): Promise<number> {
   return adminStatus(tokens.writer, 'DELETE /consumers/nobody')
 }
 
-function expectRefusedPostgres(certificate: Issued | undefined, reason: RegExp): Promise<void> {
+function expectPostgresRejected(certificate: Issued | undefined, reason: RegExp): Promise<void> {
   const from = guarded.node.output.length
   return withPostgresShowing(certificate, async () => {
     await eventually(async () => {
@@ -493,8 +497,8 @@ function expectRefusedPostgres(certificate: Issued | undefined, reason: RegExp):
   })
 }
 
-/** The first request fills the caches, so that only staleness can refuse the next ones without Postgres. */
-async function expectRefusedWhileStale(status: () => Promise<number>): Promise<void> {
+/** The first request fills the caches, so that only staleness can reject the next ones without Postgres. */
+async function expectRejectedWhileStale(status: () => Promise<number>): Promise<void> {
   await eventually(async () => expect(await status()).to.equal(200))
   await withPostgresShowing(undefined, () => eventually(async () => expect(await status()).to.equal(503)))
   await eventually(async () => expect(await status()).to.equal(200))
@@ -504,7 +508,7 @@ function copyDir(): string {
   return workingDirAt(join(guarded.node.dir, 'work')).copyDir
 }
 
-/** Resolves with the rows as text, or with the reason why they cannot be read. */
+/** Resolves with the rows as a string, or with the reason why they cannot be read. */
 function readCopy(keys: readonly string[]): Promise<string> {
   return readWholeSnapshot(copyDir(), systemClock, new Keyring(keys)).then(
     ({ rows }) => JSON.stringify([...rows]),
@@ -528,8 +532,8 @@ async function statusOfLua(name: string, code: string): Promise<number> {
   return proxyStatus(`/${name}`)
 }
 
-/** Resolves with the reason for which the node refuses a data plane; it is empty if there is none. */
-async function greetingFor(name: string, order: { readonly by?: Issued }): Promise<string> {
+/** Resolves with the reason for which the node rejects a data plane; it is empty if there is none. */
+async function linkRejectionFor(name: string, order: { readonly by?: Issued }): Promise<string> {
   const { cert, key } = guarded.issuing.issue(`/CN=${name}`, order)
   const options = { cert, key, ca: guarded.authority.cert, ALPNProtocols: [linkProtocol] }
   const socket = await connectTls(addressOf('data_plane_listen').port, options)

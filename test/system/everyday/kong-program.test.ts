@@ -18,7 +18,7 @@ function fileWith(path: string): string {
   return JSON.stringify({ _format_version: '3.0', routes: [{ name: path, paths: [`/${path}`], plugins }] })
 }
 
-describe('the program kong', () => {
+describe('the `kong` compatibility command', () => {
   let test: TestDatabase
   let dir: string
   let env: NodeJS.ProcessEnv
@@ -78,11 +78,11 @@ describe('the program kong', () => {
     return { printed: stdout, request: (path) => fetch(`http://${proxy_listen}${path}`) }
   }
 
-  it('prints the version of Kong alone', async () => {
+  it('prints only the Kong version', async () => {
     expect((await kong('version')).stdout).to.match(/^3\.9\.\d+\n$/)
   })
 
-  it('has health alone: troop points to its own status', async () => {
+  it('has a health command, unlike troop, which points to troop status instead', async () => {
     expect((await run(troopProgram, 'health', {})).stdout).to.include('"troop status" shows whether')
   })
 
@@ -92,14 +92,14 @@ describe('the program kong', () => {
     expect(stdout).to.include(`cluster_cert_key: ${join(dir, 'cluster.key')}`)
   })
 
-  it('names the kong.conf that it reads', async () => {
+  it('prints the kong.conf that it reads', async () => {
     const { stdout } = await kong('check kong.conf', { TROOP_CONFIG: '' })
     expect(stdout)
       .to.match(/Using configuration: .*kong\.conf\n/)
       .and.not.include('built-in defaults')
   })
 
-  it('lists migrations with 3 before a bootstrap, with 5 if some are to run, and else with 0 @slow', async () => {
+  it('exits migrations list with 3 before a bootstrap, 5 if migrations are pending, and 0 otherwise @slow', async () => {
     await expectCode(3, 'migrations list -c kong.conf')
     await expectCode(0, 'migrations bootstrap -c kong.conf')
     await expectCode(0, 'migrations list -c kong.conf')
@@ -108,7 +108,7 @@ describe('the program kong', () => {
     await test.query('alter table gateway.hidden rename to migrations_core_datastore')
   })
 
-  it('serves a file that was imported before the start, and the text of another one', async () => {
+  it('serves a file that was imported before the start, and another one that is given as a string', async () => {
     await expectCode(0, 'config db_import kong.yml -c kong.conf')
     await expectCode(1, 'health')
     await expectCode(0, 'start -c kong.conf', { TROOP_APPLY_TEXT: fileWith('inline') })
@@ -119,7 +119,7 @@ describe('the program kong', () => {
     expect(printed).to.not.include('inline')
   })
 
-  it('exports the datastore of the running node, but never over a file', async () => {
+  it('exports the datastore of the running node, but never overwrites a file', async () => {
     expect(await kong('config db_export')).to.include({ code: 1 })
     expect(await readFile(join(dir, 'kong.yml'), 'utf8')).to.equal(fileWith('imported'))
     await expectCode(0, 'config db_export new.yml')
@@ -128,7 +128,7 @@ describe('the program kong', () => {
     await expectCode(1, 'health')
   })
 
-  it('stays in the foreground behind the entry script, and answers as Kong 3 after a reset @slow', async () => {
+  it('stays in the foreground behind the Docker entrypoint script, and responds like Kong 3 after a reset @slow', async () => {
     await expectCode(0, 'config db_import kong.yml -c kong.conf')
     await expectCode(0, 'migrations reset -y -c kong.conf')
     const script = join(root, 'docs/deploy/docker-entrypoint.sh')

@@ -63,7 +63,7 @@ describe("a caller's token usage", () => {
     await cluster.two.logged(/deploy.*token usage corrected/)
   })
 
-  it('is that of each node with policy local', async () => {
+  it('is kept separately for each node with policy local', async () => {
     const post = await addBudget('usage-local', { year: 110, policy: 'local' })
     const spentOf = ({ body }: { body: JsonObject }) =>
       Object.values<{ year: { spent: number } }>(body.nodes as never)
@@ -76,7 +76,7 @@ describe("a caller's token usage", () => {
     expect(await post()).equal(200)
   })
 
-  it('refuses wrong input, corrections by readers, and their guesses of a header', async () => {
+  it('rejects invalid input, and does not let read-only tokens correct it or guess a header value', async () => {
     await addBudget('usage-wrong', { year: 1000 })
     await addBudget('usage-header', { year: 1000, limit_by: 'header', header_name: 'apikey' })
     const path = pathOf('usage-wrong')
@@ -177,7 +177,7 @@ describe("a caller's usage of a rate limit", () => {
       expect(await correct({ spent: 1 })).deep.equal([1, 0, 1])
     })
 
-  it('has the effect of one correction after several identical ones at once @slow', async () => {
+  it('is corrected only once by several identical concurrent corrections @slow', async () => {
     await addLimit('twice', 'rate-limiting', { policy: 'cluster', year: 9000 })
     await ask('PATCH', 'twice/usage/metered', { spent: 5000 })
     const correct = (node: NodeProcess) =>
@@ -186,7 +186,7 @@ describe("a caller's usage of a rate limit", () => {
     expect(spentOf(await ask('GET', 'twice/usage/metered'))).deep.equal({ year: 3000 })
   })
 
-  it('takes a form, and clears a short window that holds more than the long one @slow', async () => {
+  it('accepts a form body, and clears a short window that holds more than the long one @slow', async () => {
     const config = { strategy: 'local', limit: [90, 9], window_size: [decade, decade / 2] }
     const call = await addLimit('windows', 'rate-limiting-advanced', config)
     const body = new URLSearchParams({ [`periods.${decade / 2}s.spent`]: '9' })
@@ -230,7 +230,7 @@ describe("a caller's usage of a rate limit", () => {
       expect(spentOf(await ask('GET', `spelt/usage/Köln?ip=${ip}`)), ip).deep.equal({ [`${decade}s`]: 1 })
   })
 
-  it("explains wrong input, and keeps a header's value from readers and from the log", async () => {
+  it("explains invalid input, and hides a header's value from read-only tokens and from the log", async () => {
     const config = { ...windows, compound_identifier: ['consumer', 'header'] }
     await addLimit('unclear', 'rate-limiting-advanced', config)
     const path = 'unclear/usage/metered?header=hush'

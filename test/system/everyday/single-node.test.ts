@@ -37,7 +37,7 @@ describe('commands for one node', () => {
     expect(await troop('version')).to.match(/^troop version: \d+\.\d+\.\d+\n$/)
   })
 
-  it('makes a key that the check of the settings accepts, unlike a wrong setting', async () => {
+  it('generates a key that the settings check accepts, while an invalid setting fails the check', async () => {
     const encrypt = (await troop('cluster', 'keygen')).trim()
     expect(Buffer.from(encrypt, 'base64')).to.have.length(32)
     await line.configure({ cluster: { encrypt }, workers: 'two' })
@@ -49,7 +49,7 @@ describe('commands for one node', () => {
     ])
   })
 
-  it('drops the tables, and makes them again', async () => {
+  it('drops the tables, and creates them again', async () => {
     expect(await troop('migrations', 'reset', '--yes')).to.include('Schema successfully reset')
     expect(await troop('migrations', 'list')).to.include('No migrations have been run yet')
     expect(await troop('migrations', 'up')).to.match(/Migrating core .*Schema up to date/s)
@@ -95,7 +95,7 @@ describe('commands for one node', () => {
     expect(await quitting).to.match(/\[OK\] Stopped\n$/)
   })
 
-  it('starts a stopped node by restart, and stops it', async () => {
+  it('starts a stopped node with `troop restart`, and stops it', async () => {
     expect(await troop('restart')).to.match(/\[OK\] Started\n$/)
     expect(await troop('stop')).to.match(/\[OK\] Stopped\n$/)
     expect(await line.status()).to.deep.equal({ state: 'stopped' })
@@ -106,7 +106,7 @@ describe('commands for one node', () => {
     expect(await troop('plugin', 'test', join(line.dir, 'greeting'))).to.match(/pass 3\n/)
   })
 
-  it('finds no fault in a plugin in Lua', async () => {
+  it('finds no problem in a valid Lua plugin', async () => {
     expect(await troop('plugin', 'check', join(import.meta.dirname, 'plugins', 'lua-stamp'))).to.match(
       /lua-stamp/,
     )

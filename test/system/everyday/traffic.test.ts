@@ -1,4 +1,4 @@
-// Each protocol and each kind of plugin, written through one node and served by a whole node.
+// Each protocol and each kind of plugin, written through one node and served by a real node.
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { WebSocket, WebSocketServer } from 'ws'
@@ -80,7 +80,7 @@ describe('traffic through a cluster', () => {
     expect(await cluster.troop('failures', id)).to.include(`${target} refused the connection: 502`)
   })
 
-  it('passes the bytes of a TCP connection as they are, to the standby of a dead target', async () => {
+  it('forwards the bytes of a TCP connection unchanged, to the standby target if the primary target is dead', async () => {
     const port = Number(cluster.two.listeners.stream_listen?.split(':').at(-1))
     const target = `127.0.0.1:${cluster.upstream.port}`
     const { id } = (await cluster.write('POST', '/upstreams', { name: 'bytes' })).body
@@ -111,7 +111,7 @@ describe('traffic through a cluster', () => {
     expect(await cluster.two.call('/snippet?kind=tea')).to.include({ status: 418, text: 'brewed tea' })
   })
 
-  it("shows Lua the node's settings under Kong's names, without secrets", async () => {
+  it("gives Lua code the node's settings under Kong's names, without secrets", async () => {
     await cluster.addRoute('settings')
     const access = [
       'local c = kong.configuration; kong.response.exit(200, { c.role, c.database, type(c.pg_password) })',
@@ -120,7 +120,7 @@ describe('traffic through a cluster', () => {
     expect((await cluster.two.call('/settings')).body).to.deep.equal(['traditional', 'postgres', 'nil'])
   })
 
-  it("shows Lua the cluster's id and the node's totals", async () => {
+  it("gives Lua code the cluster's id and the node's totals", async () => {
     await cluster.addRoute('totals')
     const access = [
       'kong.response.exit(200, { id = kong.cluster.get_id(), totals = kong.nginx.get_statistics() })',

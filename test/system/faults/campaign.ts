@@ -1,5 +1,5 @@
-// Runs all faults, or those whose names contain one of the words given, and writes the table in README.md:
-// `npm run faults [-- [--nodes 5] [word …]]`.
+// Runs all fault injection scenarios, or those whose names contain one of the words given, and writes the
+// table in README.md: `npm run faults [-- [--nodes 5] [word …]]`.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,14 +7,17 @@ import { join } from 'node:path'
 import { describeError } from '../../../src/base/errors.ts'
 import { removeServers } from '../../support/datastore/postgres.ts'
 import { exitWithUsage, numberOf, toolArgs } from '../../support/tool-args.ts'
-import { missing } from './abilities.ts'
+import { FaultCluster } from './fault-cluster.ts'
 import { type Fault, faults } from './faults.ts'
-import { detailsOf, isKept, type Result, rowOf, writePage } from './report.ts'
-import { Trial } from './trial.ts'
+import { missingRequirement } from './machine-requirements.ts'
+import { detailsOf, guaranteesHeld, type Result, rowOf, writePage } from './report.ts'
 
-/** Tells this process that its mounts are its own: they are gone with it, and nobody else sees them. */
+/**
+ * This environment variable is set if the process has a private mount namespace: its mounts disappear with
+ * it, and no other process sees them.
+ */
 const ownMounts = 'FAULTS_OWN_MOUNTS'
-/** Of one fault; more of the same says nothing new. */
+/** The maximum number of detail lines for one fault. More would be repetitive. */
 const detailsMax = 10
 
 const usage = 'npm run faults -- [--nodes N] [WORD…]'
@@ -42,18 +45,21 @@ async function main(): Promise<void> {
   const results = await campaign.run(chosen)
   await stop()
   if (chosen.length === faults.length) writePage(results, size)
-  process.exitCode = results.every(isKept) ? 0 : 1
+  process.exitCode = results.every(guaranteesHeld) ? 0 : 1
 }
 
 class Campaign {
   readonly #size: number
-  #trial: Trial | undefined
+  #trial: FaultCluster | undefined
 
   constructor(size: number) {
     this.#size = size
   }
 
-  /** Faults of one kind of cluster follow each other, and share one for as long as that is well. */
+  /**
+   * Faults that need the same cluster options run one after the other, and share a cluster as long as it
+   * stays healthy.
+   */
   async run(chosen: readonly Fault[]): Promise<readonly Result[]> {
     const results = new Map<Fault, Result>()
     for (const sharing of Map.groupBy(chosen, ({ options }) => options).values()) {
@@ -68,17 +74,17 @@ class Campaign {
     return chosen.flatMap((fault) => results.get(fault) ?? [])
   }
 
-  /** Ends whatever runs. */
+  /** Stops the running cluster, if any. */
   async clear(): Promise<void> {
     await this.#end()
     await removeServers()
   }
 
   async #tryOut(fault: Fault): Promise<Result> {
-    const lacking = missing(fault.options)
+    const lacking = missingRequirement(fault.options)
     if (lacking !== undefined) return { fault, skipped: lacking }
     try {
-      this.#trial ??= await Trial.start({ ...fault.options, size: this.#size })
+      this.#trial ??= await FaultCluster.start({ ...fault.options, size: this.#size })
       return { fault, seen: await this.#trial.observe(fault.inflict) }
     } catch (error) {
       process.stderr.write(`${fault.name}: ${error instanceof Error ? error.stack : error}\n`)
@@ -94,7 +100,10 @@ class Campaign {
   }
 }
 
-/** Runs this again where it sees mounts of its own, if it may; false if this is that run, or it may not. */
+/**
+ * Reruns this program in a private mount namespace. Returns false if this already is that run, or if it lacks
+ * the permission.
+ */
 function isRunWithOwnMounts(): boolean {
   if (process.getuid?.() !== 0 || process.env[ownMounts] !== undefined) return false
   const env = { ...process.env, [ownMounts]: 'yes' }

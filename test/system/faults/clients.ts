@@ -1,40 +1,40 @@
-// Clients that never stop: some ask through the proxies, some change things through the Admin APIs. All that
-// they see goes into a history.
+// Clients that run throughout a fault injection: some send requests through the proxies, and some write
+// through the Admin APIs. They record all responses in a `History`.
 import http from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
 import { codeOf } from '../../../src/base/errors.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import type { Answer, History, Outcome, Write } from './history.ts'
+import type { History, Outcome, ProxyResponse, Write } from './history.ts'
 import type { Register } from './registers.ts'
 
 type MakeChange = NonNullable<Register['change']>
 
-export interface Place {
+export interface ClusterAccess {
   readonly nodes: readonly NodeProcess[]
-  /** Number of the node of that name. */
+  /** Returns the index of the node with this name. */
   numberOf(name: string): number | undefined
 }
 
-/** Between two requests of one client. */
+/** The pause between two requests of one client. */
 const pauseMs = 30
 const writePauseMs = 100
-/** More than a node may take for anything: what is slower than this is as good as lost to a client. */
+/** Longer than any operation of a node may take. A client treats a slower response as lost. */
 const requestLimitMs = 10_000
 const writeLimitMs = 4000
 
 export class Clients {
-  readonly #place: Place
+  readonly #place: ClusterAccess
   readonly #history: History
   readonly #agent = new http.Agent({ keepAlive: true })
   readonly #stopping = new AbortController()
   readonly #loops: Promise<void>[] = []
-  /** By register: its newest values that were answered as done. */
+  /** The two newest acknowledged values of each register (see registers.ts). */
   readonly #newest: Map<string, readonly [newest: string, before: string]>
   readonly #numbers: Map<string, number>
 
-  /** @param values  of each register, the newest first */
-  constructor(place: Place, history: History, values: Map<string, readonly [string, string]>) {
+  /** @param values  the values of each register, newest first */
+  constructor(place: ClusterAccess, history: History, values: Map<string, readonly [string, string]>) {
     this.#place = place
     this.#history = history
     this.#newest = values
@@ -54,8 +54,8 @@ export class Clients {
     this.#agent.destroy()
   }
 
-  /** One request through the proxy of a node. */
-  async answer(register: Register, node: number, newest: string, before: string): Promise<Answer> {
+  /** Sends one request through the proxy of a node. */
+  async answer(register: Register, node: number, newest: string, before: string): Promise<ProxyResponse> {
     const target = register.target(newest, before)
     const sentAt = systemClock.monotonic()
     const base = { register: register.name, node, sentAt }
@@ -83,7 +83,7 @@ export class Clients {
     }
   }
 
-  /** Keeps to one node as long as that does what it is told, and goes to the next one otherwise. */
+  /** Writes through one node as long as its writes succeed, and otherwise switches to the next node. */
   async #write(register: Register, change: MakeChange, first: number): Promise<void> {
     let node = first % this.#place.nodes.length
     while (!this.#stopping.signal.aborted) {

@@ -1,11 +1,11 @@
-// A clock of its own for one process, which can be set while it runs: by libfaketime, where that is
-// installed. What is monotonic goes on as it does on a machine whose clock is set.
+// Gives one process a separate wall clock that can be set while it runs, using libfaketime if installed. The
+// monotonic clock is unaffected, as on a machine whose clock is set.
 import { existsSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Where Debian and Ubuntu put it. */
+/** Where Debian and Ubuntu install libfaketime. */
 const library = ['x86_64', 'aarch64']
   .map((machine) => `/usr/lib/${machine}-linux-gnu/faketime/libfaketimeMT.so.1`)
   .find((path) => existsSync(path))
@@ -24,7 +24,7 @@ export class ClockShift {
     return shift
   }
 
-  /** What a process needs to live by it. */
+  /** The environment variables that make a process use this clock. */
   get env(): Readonly<Record<string, string>> {
     return {
       LD_PRELOAD: library ?? '',
@@ -34,7 +34,7 @@ export class ClockShift {
     }
   }
 
-  /** @param by  from the machine's clock, e.g. `+1h` */
+  /** @param by  the offset from the machine's clock, e.g. `+1h` */
   async set(by: string): Promise<void> {
     await writeFile(this.#file, `${by}\n`)
   }

@@ -1,4 +1,4 @@
-// A disk of its own for a directory, small enough to be filled: a tmpfs, where mounting is allowed.
+// Puts a directory on a separate disk that is small enough to fill: a tmpfs, where mounting is allowed.
 import { execFile } from 'node:child_process'
 import { mkdir, open, rm, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -26,7 +26,7 @@ export class Disk {
     return new Disk(path)
   }
 
-  /** Leaves room for not one byte more. */
+  /** Fills the disk completely. */
   async fill(): Promise<void> {
     const file = await open(this.#filler, 'w')
     try {

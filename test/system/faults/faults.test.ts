@@ -1,20 +1,20 @@
-// The most telling of the faults, on three real nodes under load; `npm run faults` has them all
+// The most revealing injected faults, on three real nodes under load; `npm run faults` runs all of them
 // (faults/README.md).
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { root } from '../../support/sources.ts'
+import { checkHistory } from './checker.ts'
+import { FaultCluster } from './fault-cluster.ts'
 import { type Fault, faults } from './faults.ts'
-import { type Answer, type Committed, History, type Write } from './history.ts'
-import { judge } from './judge.ts'
+import { type Committed, History, type ProxyResponse, type Write } from './history.ts'
 import { pagePath } from './report.ts'
-import { Trial } from './trial.ts'
 
 describe('cluster under load', () => {
-  let trial: Trial
+  let trial: FaultCluster
 
   before(async () => {
-    trial = await Trial.start()
+    trial = await FaultCluster.start()
   })
   after(() => trial?.remove())
 
@@ -34,7 +34,7 @@ describe('cluster under load', () => {
 })
 
 describe('verification of client observations', () => {
-  const at = (times: Partial<Answer>): Answer => ({
+  const at = (times: Partial<ProxyResponse>): ProxyResponse => ({
     register: 'r',
     node: 0,
     sentAt: 30,
@@ -57,11 +57,15 @@ describe('verification of client observations', () => {
     value,
     position: i + 1,
   }))
-  const judged = (writes: readonly Write[], answers: readonly Answer[], last: readonly Answer[] = []) => {
+  const judged = (
+    writes: readonly Write[],
+    answers: readonly ProxyResponse[],
+    last: readonly ProxyResponse[] = [],
+  ) => {
     const history = new History()
     history.writes.push(...writes)
     history.answers.push(...answers)
-    return judge(history, log, last)
+    return checkHistory(history, log, last)
   }
 
   it('finds an acknowledged change that is missing from the log', () => {
@@ -85,13 +89,13 @@ describe('verification of client observations', () => {
     expect(judged([write('r-2')], [at({ shown: 'r-7' })]).stale, 'never written').to.have.length(1)
   })
 
-  it('allows a stale response from nodes that the write has named as lagging', () => {
+  it('allows a stale response from nodes that the write has listed as lagging', () => {
     const incomplete = write('r-2', { outcome: 'incomplete', lagging: [1] })
     expect(judged([incomplete], [at({ shown: 'r-1', node: 1 })])).to.deep.include({ stale: [], older: 1 })
     expect(judged([incomplete], [at({ shown: 'r-1', node: 2 })]).stale).to.have.length(1)
   })
 
-  it('finds a refused key that is valid, unless its successor may be valid already', () => {
+  it('finds a valid key that was rejected, unless the next key may already have replaced it', () => {
     const next = write('r-3', { sentAt: 40, endedAt: 50 })
     expect(judged([write('r-2'), next], [at({ status: 403, denied: 'r-2' })]).stale).to.have.length(1)
     const late = at({ status: 403, denied: 'r-2', endedAt: 41 })

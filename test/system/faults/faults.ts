@@ -1,5 +1,5 @@
-// What is broken, one thing at a time: each fault breaks it, repairs it, and is done when nothing is broken
-// any more.
+// The faults to inject, one at a time. Each breaks one thing, repairs it, and resolves when the repair is
+// done.
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -9,32 +9,32 @@ import { systemClock } from '../../../src/base/clock.ts'
 import type { TestServer } from '../../support/datastore/postgres.ts'
 import { root } from '../../support/sources.ts'
 import { until } from '../../support/wait.ts'
-import { listenAt, pester } from './strangers.ts'
-import type { Trial, TrialOptions } from './trial.ts'
+import type { FaultCluster, FaultClusterOptions } from './fault-cluster.ts'
+import { listenAt, sendGarbageTo } from './garbage-peers.ts'
 
 export interface Fault {
-  /** What happens, as the table says it. */
+  /** The description of the fault in the README's table. */
   readonly name: string
-  /** What the cluster has to be like. Faults with the same options may share one. */
-  readonly options: TrialOptions
-  inflict(trial: Trial): Promise<void>
-  /** Why requests to nodes that nothing is done to may fail all the same. */
+  /** The cluster setup that the fault needs. Faults with the same options may share a cluster. */
+  readonly options: FaultClusterOptions
+  inflict(trial: FaultCluster): Promise<void>
+  /** The reason why requests may fail even on nodes that the fault does not target. */
   readonly mayFail?: string
 }
 
 const sleep = (ms: number) => systemClock.sleep(ms)
 
-/** A node that is gone for so long is `failed` to the others well before. */
+/** The other nodes mark a dead node as `failed` well within this time. */
 const deadMs = 2000
-/** Long enough for a node that hangs to be called failed, and for the connections to it to be given up. */
+/** Long enough for a node that hangs to be marked as failed, and for the connections to it to be closed. */
 const hungMs = 6000
 /** Longer than the limits of a query, a connection attempt and a check of the listener together. */
-const awayMs = 9000
+const outageMs = 9000
 
-const plain: TrialOptions = {}
-const relayed: TrialOptions = { relayed: true }
-const apart: TrialOptions = { apart: true }
-const ownClock: TrialOptions = { ownClock: true }
+const plain: FaultClusterOptions = {}
+const relayed: FaultClusterOptions = { relayed: true }
+const apart: FaultClusterOptions = { apart: true }
+const ownClock: FaultClusterOptions = { ownClock: true }
 
 const ofProcesses: readonly Fault[] = [
   {
@@ -150,7 +150,7 @@ const ofTheDatastore: readonly Fault[] = [
     options: plain,
     async inflict({ server }) {
       await server.stop()
-      await sleep(awayMs)
+      await sleep(outageMs)
       await server.start()
     },
   },
@@ -160,7 +160,7 @@ const ofTheDatastore: readonly Fault[] = [
     async inflict({ server }) {
       const all = await processesOf(server)
       for (const pid of all) process.kill(pid, 'SIGSTOP')
-      await sleep(awayMs)
+      await sleep(outageMs)
       for (const pid of all) process.kill(pid, 'SIGCONT')
     },
   },
@@ -169,10 +169,10 @@ const ofTheDatastore: readonly Fault[] = [
     options: { serverDisk: 400 },
     async inflict({ server, database, serverDisk }) {
       await serverDisk.fill()
-      await sleep(awayMs / 2)
-      // It needs a new file, and panics for want of one.
+      await sleep(outageMs / 2)
+      // Postgres needs a new file, and panics because it cannot create one.
       await database.query('select pg_switch_wal()').catch(() => undefined)
-      await sleep(awayMs / 2)
+      await sleep(outageMs / 2)
       await serverDisk.free()
       await server.start()
     },
@@ -182,7 +182,7 @@ const ofTheDatastore: readonly Fault[] = [
     options: { postgres: { max_connections: '60' } },
     async inflict({ server, database }) {
       const release = await takeAllConnections(server, database.database)
-      await sleep(awayMs)
+      await sleep(outageMs)
       await release()
     },
   },
@@ -201,7 +201,7 @@ const ofTheDatastore: readonly Fault[] = [
     options: plain,
     async inflict(trial) {
       for (const wire of trial.wires) wire.delayMs = 100
-      await sleep(awayMs)
+      await sleep(outageMs)
       for (const wire of trial.wires) wire.delayMs = 0
     },
   },
@@ -211,7 +211,7 @@ const ofTheDatastore: readonly Fault[] = [
     async inflict(trial) {
       const wire = trial.wire(trial.victim)
       wire.isolate()
-      await sleep(awayMs)
+      await sleep(outageMs)
       wire.reconnect()
     },
   },
@@ -222,7 +222,7 @@ const ofTheDatastore: readonly Fault[] = [
       for (const wire of trial.listening) wire.dropAll()
       for (let i = 0; i < 20; i++) {
         await trial.changeBySql()
-        await sleep(awayMs / 20)
+        await sleep(outageMs / 20)
       }
     },
   },
@@ -234,7 +234,7 @@ const ofTheNetwork: readonly Fault[] = [
     options: relayed,
     async inflict(trial) {
       for (const relay of trial.relays) relay.delayMs = 100
-      await sleep(awayMs)
+      await sleep(outageMs)
       for (const relay of trial.relays) relay.delayMs = 0
     },
   },
@@ -293,14 +293,14 @@ const ofPeers: readonly Fault[] = [
   {
     name: 'a program on the port of a dead node accepts connections and never answers',
     options: plain,
-    inflict: (trial) => replaced(trial, 'nothing'),
+    inflict: (trial) => replaceByOtherProgram(trial, 'nothing'),
   },
   {
     name: 'a program on the port of a dead node answers garbage and sends it to the other nodes',
     options: plain,
     async inflict(trial) {
-      const strangers = trial.nodes.slice(0, -1).map(({ clusterAddress }) => pester(clusterAddress))
-      await replaced(trial, 'garbage')
+      const strangers = trial.nodes.slice(0, -1).map(({ clusterAddress }) => sendGarbageTo(clusterAddress))
+      await replaceByOtherProgram(trial, 'garbage')
       await Promise.all(strangers.map((stranger) => stranger.leave()))
     },
   },
@@ -366,12 +366,12 @@ export const faults: readonly Fault[] = [
   ...ofTheMachine,
 ]
 
-async function kill(trial: Trial, number: number): Promise<void> {
+async function kill(trial: FaultCluster, number: number): Promise<void> {
   trial.node(number).signal('SIGKILL')
   await trial.node(number).ended()
 }
 
-async function restartAs(trial: Trial, number: number, protocol: string): Promise<void> {
+async function restartAs(trial: FaultCluster, number: number, protocol: string): Promise<void> {
   const node = trial.node(number)
   const preload = join(import.meta.dirname, 'other-protocol.ts')
   await trial.afflicting([number], async () => {
@@ -382,7 +382,10 @@ async function restartAs(trial: Trial, number: number, protocol: string): Promis
   })
 }
 
-/** The postmaster first, so that it starts no others meanwhile. */
+/**
+ * Returns the pids of a Postgres server, with the postmaster first, so that it starts no new processes
+ * meanwhile.
+ */
 async function processesOf({ dir }: TestServer): Promise<readonly number[]> {
   const postmaster = (await readFile(join(dir, 'data', 'postmaster.pid'), 'utf8')).split('\n')[0] as string
   const { stdout } = await promisify(execFile)('ps', ['-o', 'pid=', '--ppid', postmaster])
@@ -390,8 +393,8 @@ async function processesOf({ dir }: TestServer): Promise<readonly number[]> {
 }
 
 /**
- * Takes every connection that is free, then those that the nodes have; resolves with the call that gives them
- * back.
+ * Occupies all free Postgres connections, and then those of the nodes. Resolves with a function that releases
+ * them.
  */
 async function takeAllConnections(server: TestServer, database: string): Promise<() => Promise<void>> {
   const { host, port, user, password } = server
@@ -409,7 +412,7 @@ async function takeAllConnections(server: TestServer, database: string): Promise
     }
   }
   await takeFree()
-  // Nodes are quick to connect anew, so it takes some rounds.
+  // Nodes reconnect quickly, so this takes several rounds.
   for (let left = 1; left > 0; ) {
     const ended = await held[0]?.query(
       `select pg_terminate_backend(pid) from pg_stat_activity where application_name like 'troop%'`,
@@ -422,9 +425,9 @@ async function takeAllConnections(server: TestServer, database: string): Promise
   }
 }
 
-async function dropping(network: Trial['network'], rules: readonly string[]): Promise<void> {
+async function dropping(network: FaultCluster['network'], rules: readonly string[]): Promise<void> {
   await network.drop(...rules)
-  await sleep(awayMs)
+  await sleep(outageMs)
   await network.drop()
 }
 
@@ -434,8 +437,8 @@ function pairs(size: number): [number, number][] {
   return all.flatMap((from) => all.filter((to) => to !== from).map((to): [number, number] => [from, to]))
 }
 
-/** The last node dies, and something else listens where it did. */
-async function replaced(trial: Trial, says: 'nothing' | 'garbage'): Promise<void> {
+/** Kills the last node, and lets another program listen on its address. */
+async function replaceByOtherProgram(trial: FaultCluster, says: 'nothing' | 'garbage'): Promise<void> {
   await trial.afflicting([trial.victim], async () => {
     const { clusterAddress } = trial.node(trial.victim)
     await kill(trial, trial.victim)
@@ -447,7 +450,7 @@ async function replaced(trial: Trial, says: 'nothing' | 'garbage'): Promise<void
   })
 }
 
-async function jumpClock({ clock }: Trial): Promise<void> {
+async function jumpClock({ clock }: FaultCluster): Promise<void> {
   await clock.set('+1h')
   await sleep(hungMs / 2)
   await clock.set('-1h')

@@ -1,53 +1,54 @@
-// What clients did and saw while something was broken. The datastore's log says what really happened.
+// The writes and reads of the clients during an injected fault. The datastore's event log shows what really
+// happened. A register is a piece of configuration with one value at a time (registers.ts).
 
-/** What a client was told of its write. */
+/** The result of a write, as reported to the client. */
 export type Outcome =
-  /** Done, and every registered node has it. */
+  /** Committed, and every registered node has it. */
   | 'complete'
-  /** Done; some may not have it, and are named. */
+  /** Committed, but the response lists nodes that may lack it. */
   | 'incomplete'
-  /** An error that says that nothing happened. */
+  /** An error that guarantees that nothing was committed. */
   | 'refused'
-  /** No answer, or one that says that it can't tell. */
+  /** No response, or a response that reports an unknown outcome. */
   | 'unknown'
 
-/** A client gives a register a value that it has never had. */
+/** A write that sets a register to a value that it has never had. */
 export interface Write {
   readonly register: string
   readonly value: string
-  /** Number of the node that was asked. */
+  /** The index of the node that got the request. */
   readonly node: number
   readonly sentAt: number
   readonly endedAt: number
   readonly outcome: Outcome
-  /** Nodes that the answer named. */
+  /** The nodes that the response listed as lagging. */
   readonly lagging: readonly number[]
 }
 
-/** What a proxied request showed of a register. */
-export interface Answer {
+/** The response to a proxied request, and the register value that it reveals. */
+export interface ProxyResponse {
   readonly register: string
   readonly node: number
   readonly sentAt: number
   readonly endedAt: number
-  /** The HTTP status, or what broke instead. */
+  /** The HTTP status, or the connection error. */
   readonly status: number | string
   /** The body of any status but 200. */
   readonly why?: string | undefined
-  /** The value that is in force, if the answer tells. */
+  /** The value that is in effect, if the response reveals it. */
   readonly shown?: string | undefined
-  /** A value that is not in force, if the answer tells. */
+  /** A value that is not in effect, if the response reveals that. */
   readonly denied?: string | undefined
 }
 
-/** One event of a register, as the log has it. */
+/** One change of a register, from the event log. */
 export interface Committed {
   readonly register: string
   readonly value: string
   readonly position: number
 }
 
-/** A node that something was done to, so that its clients may see it. */
+/** A period in which a fault targets a node, so that its clients may see failures. */
 export interface Affliction {
   readonly node: number
   readonly from: number
@@ -56,11 +57,11 @@ export interface Affliction {
 
 export class History {
   readonly writes: Write[] = []
-  readonly answers: Answer[] = []
+  readonly answers: ProxyResponse[] = []
   readonly afflictions: Affliction[] = []
 
-  /** Whether something was done to the node that gave `answer`, while it was waited for. */
-  isAfflicted({ node, sentAt, endedAt }: Answer): boolean {
+  /** True if a fault targeted the responding node while the request was open. */
+  isAfflicted({ node, sentAt, endedAt }: ProxyResponse): boolean {
     return this.afflictions.some((one) => one.node === node && one.from <= endedAt && sentAt <= one.to)
   }
 }

@@ -1,36 +1,39 @@
-// What clients saw of one fault, in numbers.
+// Statistics of the clients' requests during one injected fault.
 
-import type { Answer, History, Outcome } from './history.ts'
-import type { Verdict } from './judge.ts'
+import type { CheckResult } from './checker.ts'
+import type { History, Outcome, ProxyResponse } from './history.ts'
 import { cachedRoutes } from './registers.ts'
 
-export interface Observation extends Verdict {
+export interface Observation extends CheckResult {
   readonly writes: Readonly<Record<Outcome, number>>
-  /** Answers with what was asked for, on cached routes. */
+  /** The number of successful responses on cached routes. */
   readonly served: number
-  /** Other answers of nodes that nothing was done to, on cached routes: counts by status. */
+  /** Failed responses on cached routes, by status, from nodes that the fault did not target. */
   readonly failed: Readonly<Record<string, number>>
-  /** Of nodes that something was done to. */
+  /** Like `failed`, for nodes that the fault targeted. */
   readonly failedOnAfflicted: Readonly<Record<string, number>>
   /**
-   * The longest time for which one of the nodes that nothing was done to served none; undefined if there was
-   * none.
+   * The longest time without a successful response from one of the untargeted nodes. Undefined if there was
+   * no such node.
    */
   readonly gapMs: number | undefined
-  /** The same of the others. */
+  /** Like `gapMs`, for nodes that the fault targeted. */
   readonly gapOnAfflictedMs: number | undefined
-  /** From the repair until all agree on who is there, and a write through each node is complete. */
+  /**
+   * The time from the repair until all nodes agree on the membership, and a write through each node is
+   * complete.
+   */
   readonly convergedMs: number
 }
 
-/** All that the history alone tells. */
-export function countsOf(history: History): Omit<Observation, keyof Verdict | 'convergedMs'> {
+/** Returns the statistics that can be derived from the history alone. */
+export function countsOf(history: History): Omit<Observation, keyof CheckResult | 'convergedMs'> {
   const writes = { complete: 0, incomplete: 0, refused: 0, unknown: 0 }
   for (const { outcome } of history.writes) writes[outcome]++
   const answers = history.answers.filter(({ register }) => cachedRoutes.includes(register))
   const served = answers.filter(({ status }) => status === 200)
   const failed = answers.filter(({ status }) => status !== 200)
-  const isAfflicted = (answer: Answer) => history.isAfflicted(answer)
+  const isAfflicted = (answer: ProxyResponse) => history.isAfflicted(answer)
   const afflicted = new Set(history.afflictions.map(({ node }) => node))
   const gapsOf = (isWanted: (node: number) => boolean) =>
     [...Map.groupBy(served, ({ node }) => node)]
@@ -46,12 +49,12 @@ export function countsOf(history: History): Omit<Observation, keyof Verdict | 'c
   }
 }
 
-function countBy(answers: readonly Answer[]): Record<string, number> {
+function countBy(answers: readonly ProxyResponse[]): Record<string, number> {
   const groups = Map.groupBy(answers, ({ status, why = '' }) => `${status} ${why}`.trim())
   return Object.fromEntries([...groups].map(([status, { length }]) => [status, length]))
 }
 
-function longestGapMs(answers: readonly Answer[]): number {
+function longestGapMs(answers: readonly ProxyResponse[]): number {
   const times = answers.map(({ endedAt }) => endedAt).sort((a, b) => a - b)
   return times.reduce((longest, at, i) => Math.max(longest, i === 0 ? 0 : at - (times[i - 1] as number)), 0)
 }

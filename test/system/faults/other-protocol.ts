@@ -1,5 +1,5 @@
-// Loaded before a node: makes it one of another version of Troop, which speaks other versions of the protocol
-// between nodes (`FAULTS_PROTOCOL`, e.g. `1-2`) and says more in its hello than this one knows.
+// Preloaded into a node to make it act like another version of Troop: it speaks other versions of the cluster
+// protocol (`FAULTS_PROTOCOL`, e.g. `1-2`), and its hello has fields that this version does not know.
 import { registerHooks } from 'node:module'
 
 const [min, max] = (process.env.FAULTS_PROTOCOL ?? '').split('-')

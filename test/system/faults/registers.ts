@@ -1,35 +1,36 @@
-// What clients change and ask for: each register has one value at a time, and never the same one twice.
+// Registers are the pieces of configuration that the fault injection clients write and read. Each has one
+// value at a time, and never the same value twice.
 import type { Json, JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import type { Answer, Committed } from './history.ts'
+import type { Committed, ProxyResponse } from './history.ts'
 
-/** Something with one value at a time, which proxied requests show. */
+/** A piece of configuration whose current value proxied requests reveal. */
 export interface Register {
   readonly name: string
-  /** The request to an Admin API that gives it a value; missing if no client does. */
+  /** Returns the Admin API request that sets a value. Undefined if no client writes this register. */
   change?(value: string): Change
-  /** What to ask the proxy for, when these were its newest values. */
+  /** Returns the request target for the proxy, given the two newest values. */
   target(newest: string, before: string): string
-  /** What an answer to `target` says. */
-  read(target: string, status: number, body: string): Pick<Answer, 'shown' | 'denied'>
+  /** Extracts the register's value from a response to `target`. */
+  read(target: string, status: number, body: string): Pick<ProxyResponse, 'shown' | 'denied'>
 }
 
 export interface Change {
-  /** Default: that for APIs. */
+  /** Default: the Admin API of Kong 0.8. */
   readonly api?: 'gatewayAdmin'
   readonly path: string
   readonly body: JsonObject
 }
 
-/** With the values that they have at first. */
+/** The initial values of the API keys. */
 export const firstKeys = { steady: 'steady-0', rotated: 'rotated-0', keyed: 'keyed-0' }
 
-/** On these a status other than 200 is a failure: what they take is in memory. */
+/** On these routes, any status other than 200 is a failure, since all that they need is cached. */
 export const cachedRoutes: readonly string[] = ['open', 'guarded', 'sql', 'service']
 
 /**
- * Two APIs whose upstream changes, the second with a key that stays; a key that changes; an API changed by
- * SQL; a service whose path changes, and a key that changes for another one.
+ * Returns the registers: two APIs whose upstream changes, the second with a fixed key; a key that changes; an
+ * API that is changed by SQL; a service whose path changes; and a changing key for another service.
  * @param rotating  ids of the keys that change
  */
 export function registersOn(
@@ -59,21 +60,21 @@ export function registersOn(
   ]
 }
 
-/** @param refusal  status for a wrong key */
-function rotated(name: string, refusal: number, credential: Omit<Change, 'body'>): Register {
+/** @param rejectionStatus  the status for a wrong key */
+function rotated(name: string, rejectionStatus: number, credential: Omit<Change, 'body'>): Register {
   return {
     name,
-    // The one before, to see that it is refused, as often as the newest.
+    // Sends the previous key as often as the newest, to check that it is rejected.
     target: (newest, before) => `/${name}?apikey=${systemRandom.fraction() < 0.5 ? newest : before}`,
     change: (value) => ({ ...credential, body: { key: value } }),
     read: (target, status) => {
       const key = target.split('=')[1]
-      return status === 200 ? { shown: key } : status === refusal ? { denied: key } : {}
+      return status === 200 ? { shown: key } : status === rejectionStatus ? { denied: key } : {}
     },
   }
 }
 
-/** All values of all registers, as rows of the log have them. */
+/** Extracts all values of all registers from the rows of the event log. */
 export function committedOf(
   rows: readonly { readonly position: string; readonly body: string }[],
 ): Committed[] {

@@ -1,4 +1,4 @@
-// Writes the results of a campaign into README.md beside this file.
+// Writes the results of a fault injection run into README.md beside this file.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism, cpus, loadavg, release, totalmem } from 'node:os'
 import { join } from 'node:path'
@@ -14,7 +14,7 @@ export type Result = { readonly fault: Fault } & (
 )
 
 export const pagePath = 'test/system/faults/README.md'
-/** The results, between two comments on the page. */
+/** Matches the results table, which lies between two comments on the page. */
 const block = /(?<=<!-- Made by "npm run faults"\. -->\n).*?(?=<!-- The end of the table\. -->)/s
 
 const columns = [
@@ -35,8 +35,8 @@ const columns = [
   'recovery',
 ]
 
-/** Whether all promises were kept, or it says why not. */
-export function isKept(result: Result): boolean {
+/** True if all guarantees held, or if the fault documents why requests may fail. */
+export function guaranteesHeld(result: Result): boolean {
   if ('skipped' in result) return true
   if ('failure' in result) return false
   const { lost, stale, untrue, failed } = result.seen
@@ -44,7 +44,7 @@ export function isKept(result: Result): boolean {
   return isServed && lost.length === 0 && stale.length === 0 && untrue.length === 0
 }
 
-/** The cells of its row. */
+/** Returns the cells of the result's table row. */
 export function rowOf(result: Result): readonly string[] {
   const { name } = result.fault
   if ('skipped' in result) return [name, `left out: ${result.skipped}`]
@@ -67,7 +67,7 @@ export function rowOf(result: Result): readonly string[] {
   ]
 }
 
-/** What did not hold, in words. */
+/** Describes each violated guarantee. */
 export function detailsOf(result: Result): readonly string[] {
   if (!('seen' in result)) return []
   const { lost, stale, untrue, failed } = result.seen

@@ -1,5 +1,5 @@
 // Blocks the reads and writes of some files, in the processes that were started with `env`. A frozen file
-// system would need root, and still answer reads.
+// system would need root, and still serve reads.
 import { existsSync } from 'node:fs'
 import { mkdtemp, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,5 @@
-// Clients write through one node, and at once read through another. cache-under-load.test.ts has the gates.
+// Clients write through one node, and at once read through another. cache-under-load.test.ts has the strict
+// checks under load.
 import { expect } from 'chai'
 import { Exposition } from '../../support/node/exposition.ts'
 import { untilCurrent } from '../../support/node/remote-planes.ts'
@@ -29,7 +30,7 @@ describe('proxy-cache with invalidation: cluster, on three nodes and two data pl
     expect(counts.hits).to.be.above(counts.reads / 5)
   })
 
-  it('answers writes beside a paused node, counts the wait, and updates that node when it goes on', async () => {
+  it('completes writes while a node is paused, counts the wait, and updates that node when it resumes', async () => {
     const { one: writer, three: paused } = cluster.nodes
     await fill(cluster.all, '/paused')
     paused.signal('SIGSTOP')
@@ -39,7 +40,7 @@ describe('proxy-cache with invalidation: cluster, on three nodes and two data pl
     expect(metrics.samples('troop_cache_invalidations_incomplete_total')[0]?.value).to.be.at.least(1)
   })
 
-  it('makes up for the writes on both sides of a cut link', async () => {
+  it('catches up on the invalidations from both sides of a cut link', async () => {
     const { nodes, all, wire } = cluster
     const { one, three, far } = nodes
     for (const path of ['/near', '/far']) await fill(all, path)
@@ -52,7 +53,7 @@ describe('proxy-cache with invalidation: cluster, on three nodes and two data pl
     await untilRead(three, '/far', ofFar)
   })
 
-  it('makes up for a write that a data plane has missed before its control plane restarted', async () => {
+  it('catches up on an invalidation that a data plane has missed before its control plane restarted', async () => {
     const { nodes, all, wire } = cluster
     const { one, two, three, near, far } = nodes
     await fill(all, '/restart')
@@ -67,7 +68,7 @@ describe('proxy-cache with invalidation: cluster, on three nodes and two data pl
     await untilCurrent(one, all.length)
   })
 
-  it('answers writes after a node was killed, and invalidates its cache again after its restart', async () => {
+  it('completes writes after a node was killed, and invalidates its cache again after its restart', async () => {
     const { one, three: killed, near: writer } = cluster.nodes
     killed.signal('SIGKILL')
     await write(writer, '/killed')

@@ -1,4 +1,5 @@
-// The gates of `invalidation: cluster`: no stale read is excused here. TEST_READS sets the number of reads.
+// The strict checks of `invalidation: cluster`: no stale read is tolerated here. TEST_READS sets the number
+// of reads.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -23,9 +24,9 @@ const readsWanted = Number(process.env.TEST_READS ?? 20_000)
 
 interface Fault {
   readonly kind: 'SIGKILL' | 'SIGSTOP' | 'cut'
-  /** The first one has the fault, and the other loses its control plane with it. */
+  /** The fault targets the first node, and the second thereby loses its control plane. */
   readonly victims: readonly [NodeName, ...NodeName[]]
-  /** True if the fault lasts until the other nodes have given up the victim. */
+  /** True if the fault lasts until the other nodes have marked the targeted node as failed. */
   readonly isLong?: boolean
 }
 
@@ -87,7 +88,7 @@ describe('proxy-cache with invalidation: cluster, under load', function () {
   })
 
   for (const [i, [title, fault]] of Object.entries(faults).entries())
-    it(`fails no write and serves nothing outdated afterwards when ${title}`, async () => {
+    it(`fails no write and serves nothing stale afterwards when ${title}`, async () => {
       const victims = fault.victims.map((name) => cluster.nodes[name])
       const healthy = cluster.all.filter((node) => !victims.includes(node))
       // Each is written once, during the fault, so no later invalidation hides the loss of this one.
@@ -139,7 +140,7 @@ describe('proxy-cache with invalidation: cluster, under load', function () {
     )
   }
 
-  /** A victim has rejoined once the invalidations of each healthy node reach it again. */
+  /** A targeted node has rejoined once the invalidations of each healthy node reach it again. */
   async function untilRejoined(victims: readonly NodeProcess[], healthy: readonly NodeProcess[]) {
     await untilCurrent(cluster.nodes.one, cluster.all.length)
     for (const writer of healthy) {

@@ -39,7 +39,7 @@ export interface CachingCluster {
   readonly service: OrderService
   readonly nodes: Readonly<Record<NodeName, NodeProcess>>
   readonly all: readonly NodeProcess[]
-  /** Carries the link of `far`. */
+  /** Proxies the link of the data plane `far`. */
   readonly wire: TcpProxy
 }
 

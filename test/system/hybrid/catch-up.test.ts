@@ -73,7 +73,7 @@ describe('a data plane that is behind its control plane during a Postgres outage
     expect(await readdir(workingDirAt(join(killed.dir, 'work')).copyDir)).not.to.include('next.db.incoming')
   })
 
-  it('gets a sponsor if it has left the cluster, although it may start without one', async () => {
+  it('gets a control plane to vouch for it (a sponsor) if it has left the cluster, although it may start without one', async () => {
     await stopped.launch()
     await expectCurrentKeys(stopped)
     expect(await troopOn(stopped, 'status')).to.include('sponsored by')
@@ -97,7 +97,7 @@ describe('a data plane that is behind its control plane during a Postgres outage
     await expectCurrentKeys(paused)
   })
 
-  it('is counted when Postgres returns', async () => {
+  it('counts towards write confirmations again when Postgres returns', async () => {
     await server.start()
     await controlPlane.revive()
     await untilCurrent(controlPlane, 4)

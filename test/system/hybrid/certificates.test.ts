@@ -20,7 +20,7 @@ describe('the certificates of running control planes and data planes @slow', () 
     return headers.get('x-troop-applied')
   }
 
-  it('are replaced while no write names a data plane', async () => {
+  it('are replaced without any write listing a data plane as lagging', async () => {
     const hub = await planes.startControlPlane()
     const nodes = [hub, await planes.startDataPlane([hub])]
     const next = sharedPair()
@@ -42,7 +42,7 @@ describe('the certificates of running control planes and data planes @slow', () 
     expect(nodes[1]?.output).not.to.include('link to the control plane lost')
   })
 
-  it('shut a data plane out when a reload removes its name, and it says why', async () => {
+  it('lock out a data plane when a reload removes its name from the allowed names, and the data plane logs why', async () => {
     const issuing = new OpensslIssuer()
     const root = issuing.authority('Shop')
     const settingsOf = async (name: string) => {

@@ -1,4 +1,4 @@
-// The plugins that write or count, on two data planes with different carriers.
+// The plugins that write or count, on two data planes with different control planes.
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -84,9 +84,9 @@ describe('plugins on data planes', () => {
   const callerAt = async (node: NodeProcess, cookie: string) =>
     (await node.call('/session', { headers: { cookie } })).body.headers['x-consumer-username']
 
-  it('runs where neither Postgres nor the other data plane can be reached', () => far.expectSeparated())
+  it('run where neither Postgres nor the other data plane can be reached', () => far.expectSeparated())
 
-  it('gives one token for a code that is redeemed at both at once, and both accept it', async () => {
+  it('issue one token for an OAuth code that is redeemed at two data planes at once, and both accept it', async () => {
     const grant = { response_type: 'code', provision_key: 'provision', authenticated_userid: 'user' }
     for (let round = 1; round <= 10; round++) {
       const authorized = await post(one, 'authorize', grant)
@@ -102,7 +102,7 @@ describe('plugins on data planes', () => {
     }
   })
 
-  it('accepts a session at the other data plane, and ends it at both with a logout', async () => {
+  it('accept a session at the other data plane, and end it at both on a logout', async () => {
     const cookie = await logIn(one)
     expect([await callerAt(two, cookie), await callerAt(one, cookie)]).to.deep.equal(['ada', 'ada'])
     await two.call('/session?session_logout', { method: 'POST', headers: { cookie } })
@@ -110,13 +110,13 @@ describe('plugins on data planes', () => {
   })
 
   for (const route of ['plain', 'advanced'])
-    it(`admits 100 of 160 requests with ${pluginsByRoute[route]?.[0]?.name} at 100`, async () => {
+    it(`admit 100 of 160 requests with ${pluginsByRoute[route]?.[0]?.name} limited to 100`, async () => {
       const all = await Promise.all(Array.from({ length: 80 }, () => statuses(`/${route}`)))
       const count = (status: number) => all.flat().filter((other) => other === status).length
       expect([count(200), count(429)]).to.deep.equal([100, 60])
     })
 
-  it('shares the places of limit-conn', async () => {
+  it('share the slots of limit-conn', async () => {
     const { upstream } = far.planes.group
     const held: ServerResponse[] = []
     upstream.answer = (_request, response) => void held.push(response)
@@ -133,7 +133,7 @@ describe('plugins on data planes', () => {
     }
   })
 
-  it('writes the issued table of a custom plugin, and both have the row at once', async () => {
+  it("can write to a custom plugin's `issued` table, and both data planes have the row at once", async () => {
     const headers = { ticket: 'first', holder: ada }
     expect(await statuses('/tickets', headers)).to.deep.equal([401, 401])
     expect((await one.call('/tickets', { method: 'POST', headers })).status).to.equal(200)
@@ -141,7 +141,7 @@ describe('plugins on data planes', () => {
     expect(await query('select code from tickets')).to.deep.equal([{ code: 'first' }])
   })
 
-  it('accepts a password with a SHA-1 hash, keeps the hash, and warns once', async () => {
+  it('accept a password with a SHA-1 hash, keep the hash, and warn once', async () => {
     const password = oldHash('sesame', ada)
     await query('update gateway_basicauth_credentials set password = $1', password)
     const login = { authorization: `Basic ${btoa('ada:sesame')}` }
@@ -152,7 +152,7 @@ describe('plugins on data planes', () => {
     expect(one.output.match(/not upgraded from SHA-1/g)).to.have.lengthOf(1)
   })
 
-  it('keeps known tokens and sessions while cut off, issues no token, and goes on afterwards', async () => {
+  it('keep accepting known tokens and sessions while cut off, issue no token, and recover afterwards', async () => {
     const issue = (node: NodeProcess) => post(node, 'token', { grant_type: 'client_credentials' })
     const known = bearer((await issue(two)).body.access_token)
     const cookie = await logIn(two)
@@ -176,7 +176,7 @@ describe('plugins on data planes', () => {
     expect(await statuses('/tolerant', {}, [two])).to.deep.equal([429])
   })
 
-  it('passes the mark of a target to data planes, also to one that starts later', async () => {
+  it('get the manual health override of a target, even on a data plane that starts later', async () => {
     const target = new URL(far.upstreamUrl).host
     await applyToAll(controlPlane, {
       upstreams: [{ name: 'pool', targets: [{ target }] }],
@@ -190,7 +190,7 @@ describe('plugins on data planes', () => {
     expect(await statuses('/pooled', {}, all)).to.deep.equal([200, 200, 200])
   })
 
-  it('waits and names the migration of a plugin that the control plane lacks, until it has it', async () => {
+  it('make the data plane wait, and report the plugin migration that the control plane lacks, until it is applied', async () => {
     const more = { custom_plugins: [...custom_plugins, join(root, 'test/support/plugins/guest-book.ts')] }
     const node = await far.prepareDataPlane(controlPlane, more)
     const launched = node.launch()

@@ -56,7 +56,7 @@ describe('a keyring with data planes', () => {
     await node.logged(/reloaded/, from)
   }
 
-  it('refuses an activation while a data plane lacks the key, and names that node', async () => {
+  it('rejects an activation while a data plane lacks the key, and reports that node', async () => {
     await giveKeys(controlPlane, first, second)
     const { status, text } = await controlPlane.askGateway('POST', '/keyring/activate', { key: first.id })
     expect(status, text).to.equal(409)
@@ -67,7 +67,7 @@ describe('a keyring with data planes', () => {
     )
   })
 
-  it('activates a key, after which the data plane serves and keeps no secret in clear', async () => {
+  it('activates a key, after which the data plane serves and keeps no secret in plaintext', async () => {
     await giveKeys(dataPlane, first)
     await writeToAll(controlPlane, 'POST /keyring/activate', { key: first.id })
     await addKey(secrets.sealed)
@@ -90,7 +90,7 @@ describe('a keyring with data planes', () => {
     expect(await clearSecretsOf(dataPlane)).to.deep.equal([])
   })
 
-  it('lets a new data plane without the active key wait, and names the key', async () => {
+  it('makes a new data plane wait if it lacks the active key, and reports that key', async () => {
     const node = await far.prepareDataPlane(controlPlane, { keyring_keys: [first.text] })
     const launched = node.launch().catch(String)
     await node.logged(new RegExp(`Waiting for a control plane: .*${second.id}`))
@@ -104,7 +104,7 @@ describe('a keyring with data planes', () => {
     dataPlane = node
   })
 
-  it('closes a data plane that has missed a first activation, until it has the key', async () => {
+  it('stops a data plane from serving if it missed the first activation, until it has the key', async () => {
     const remove = async (node: NodeProcess) =>
       controlPlane.askGateway('DELETE', `/cluster/nodes/${await nameOf(node)}`)
     await remove(far.planes.dataPlanes[0] as NodeProcess)
@@ -128,7 +128,7 @@ describe('a keyring with data planes', () => {
     expect(await statuses(dataPlane, secrets.sealed, secrets.clear)).to.deep.equal([401, 200])
   })
 
-  it('lets the data plane itself name a damaged row', async () => {
+  it('lets the data plane itself report a damaged row', async () => {
     const from = dataPlane.output.length
     await far.planes.group.database.query(
       damageStatement('gateway_plugins', 'config', `name = 'session'`, 'jsonb'),

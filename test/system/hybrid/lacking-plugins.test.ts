@@ -16,7 +16,7 @@ export default definePlugin({ name: 'stamp', priority: 1, config: {}, phases: { 
 
 const gateway = '_format_version: "3.0"\nplugins: [{ name: stamp }]\n'
 
-describe('nodes that cannot run a row @slow', () => {
+describe('a cluster with nodes that lack a configured plugin @slow', () => {
   let planes: Planes
   let control: NodeProcess
   let early: NodeProcess
@@ -75,7 +75,7 @@ describe('nodes that cannot run a row @slow', () => {
     expect((await removePlugin(added.body.id)).status).to.equal(204)
   })
 
-  it('refuses a plugin that all data planes lack, in both Admin APIs and in small and large files', async () => {
+  it('rejects a plugin that all data planes lack, in both Admin APIs and in small and large files', async () => {
     for (const refused of [await addPlugin(), await control.ask('POST', '/plugins', { name: 'stamp' })]) {
       expect(refused.status).to.equal(409)
       for (const name of names) expect(refused.body.message).to.include(name)
@@ -85,14 +85,14 @@ describe('nodes that cannot run a row @slow', () => {
     expect((await late.call('/shop')).status).to.equal(200)
   })
 
-  it('stores it disabled, and refuses to enable it', async () => {
+  it('stores a disabled plugin that all data planes lack, and refuses to enable it', async () => {
     const { status, body } = await addPlugin({ enabled: false })
     expect(status).to.equal(201)
     expect((await control.askGateway('PATCH', `/plugins/${body.id}`, { enabled: true })).status).to.equal(409)
     await removePlugin(body.id)
   })
 
-  it('names the node without a value for a reference, also of a vault that the plan adds', async () => {
+  it('reports the node that cannot resolve a vault reference, even for a vault that the plan adds', async () => {
     const logger = (Authorization: string) => ({
       name: 'http-log',
       config: { http_endpoint: planes.group.upstream.url, headers: { Authorization } },
@@ -112,7 +112,7 @@ describe('nodes that cannot run a row @slow', () => {
     const config = { http_endpoint: planes.group.upstream.url, headers }
     late.signal('SIGSTOP')
     const adding = addPlugin({ name: 'http-log', config })
-    // The pause is the fault. It outlasts the default limits of the question and of the checks.
+    // The pause is the fault. It outlasts the default timeouts of the query and of the checks.
     await sleep(1200)
     late.signal('SIGCONT')
     const added = await adding
@@ -136,7 +136,7 @@ describe('nodes that cannot run a row @slow', () => {
     expect((await early.call('/shop')).status).to.equal(200)
   })
 
-  it('names the nodes that still lack it', async () => {
+  it('lists the nodes that still lack the plugin', async () => {
     const lack = `the plugin stamp is missing on 1 of 2 proxy nodes: ${names[1]}`
     for (const added of [
       await addPlugin({ route: { name: 'shop' } }),

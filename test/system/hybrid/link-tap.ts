@@ -1,5 +1,5 @@
-// Stands between data planes and a control plane with their shared certificate, and keeps in clear all that
-// both ends send. It can make the control plane refuse calls.
+// A TLS proxy between data planes and a control plane, using their shared certificate. It records the
+// plaintext that both ends send, and can make the control plane reject calls.
 import { readFile } from 'node:fs/promises'
 import { Transform } from 'node:stream'
 import { connect, createServer, type Server } from 'node:tls'
@@ -16,7 +16,7 @@ export class LinkTap {
   sent = ''
   /** The control plane gets these calls under a name that it does not know. */
   readonly refused = new Set<string>()
-  /** The pieces of each link. */
+  /** The chunks of data that each link has carried. */
   readonly #links: Buffer[][] = []
   #server: Server | undefined
 
@@ -52,7 +52,7 @@ export class LinkTap {
     return this
   }
 
-  /** The bytes of each link, and the contents of its parcels. */
+  /** The bytes of each link, and the contents of its chunked replies. */
   get delivered(): Buffer[] {
     return this.#links.flatMap((pieces) => {
       const bytes = Buffer.concat(pieces)

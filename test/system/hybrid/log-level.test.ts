@@ -32,7 +32,7 @@ describe('the log level of all nodes', () => {
     return [answer.status, answer.body.message, answer.headers.get('x-troop-applied')]
   }
 
-  it('has reached the workers when the call returns, and ends after its timeout', async () => {
+  it('has reached the workers when the call returns, and reverts after its timeout', async () => {
     expect(await logsDetails()).to.equal(false)
     expect(await put('cluster/log-level/debug')).to.deep.equal([200, 'log level changed', '2/2'])
     expect(await logsDetails()).to.equal(true)
@@ -45,7 +45,7 @@ describe('the log level of all nodes', () => {
     expect(await logsDetails()).to.equal(false)
   })
 
-  it('leaves the data plane alone if the path says so', async () => {
+  it('is not changed on the data plane if the request path excludes data planes', async () => {
     for (const scope of ['node', 'cluster/control-planes-nodes']) {
       expect(await put(`${scope}/log-level/debug`)).to.deep.equal([200, 'log level changed', '1/1'])
       expect(await logsDetails()).to.equal(false)
@@ -53,7 +53,7 @@ describe('the log level of all nodes', () => {
     }
   })
 
-  it('refuses a wrong level or timeout, and changes nothing', async () => {
+  it('rejects an invalid level or timeout, and changes nothing', async () => {
     expect(await put('cluster/log-level/loud')).to.deep.equal([400, 'unknown log level: loud', null])
     for (const timeout of ['-1', '5m', '1e10'])
       expect((await put(`cluster/log-level/debug?timeout=${timeout}`))[1]).to.match(/^timeout must be/)

@@ -59,7 +59,7 @@ describe('a data plane with a local copy', () => {
     expect(dataPlane.output).to.match(line).and.include('the node serves from its local copy')
   }
 
-  it('accepts an unused key and refuses a revoked one after a cut, a kill and a restart', async () => {
+  it('accepts an unused key and rejects a revoked one after a network cut, a kill and a restart', async () => {
     expect(await statuses('revoked')).to.deep.equal([200])
     await writeToAll(controlPlane, 'DELETE /consumers/ada/key-auth/revoked')
     await untilResumable(dataPlane)
@@ -68,7 +68,7 @@ describe('a data plane with a local copy', () => {
     expect(await statuses('unused', 'revoked', 'unknown')).to.deep.equal([200, 401, 401])
   })
 
-  it('is named by a write meanwhile, and has that write when its link is back', async () => {
+  it('is listed as lagging by a write while it is cut off, and has that write when its link is back', async () => {
     const { headers } = await controlPlane.askGateway('DELETE', '/consumers/ada/key-auth/late')
     expect(headers.get('x-troop-lagging')).to.include('data-plane')
     far.wireOf(dataPlane).reconnect()
@@ -136,7 +136,7 @@ describe('a data plane with a local copy', () => {
     await clone.ended()
   })
 
-  it('keeps its copy beside a fresh control plane on an empty database, which takes no changes', async () => {
+  it('keeps its copy when a new control plane runs on an empty database, and that control plane accepts no changes', async () => {
     const data_plane_listen = linkAddress(controlPlane)
     await untilResumable(dataPlane)
     await controlPlane.remove()
@@ -160,7 +160,8 @@ describe('a data plane with a local copy', () => {
     // No write has returned in the new history, so nothing has waited for the data plane.
     await eventually(async () => expect(await statuses('kept')).to.deep.equal([404]))
     await untilCurrent(controlPlane, 2)
-    // These writes may name the data plane, which still registers anew for the other history.
+    // These writes may list the data plane as lagging, since it is still registering again for the other
+    // history.
     await controlPlane.askGateway('POST', '/services', { name: 'new', url: far.upstreamUrl })
     await controlPlane.askGateway('POST', '/services/new/routes', { paths: ['/'] })
     await eventually(async () => expect(await statuses('none')).to.deep.equal([200]))

@@ -53,7 +53,7 @@ describe('control planes and data planes @slow', () => {
     expect(await statuses('/keys?apikey=first')).to.deep.equal([401, 401])
   })
 
-  it('admits as many requests as a limit of the cluster allows', async () => {
+  it('admits as many requests as a cluster-wide rate limit allows', async () => {
     await addRoute('limited', 'rate-limiting', { year: 100, policy: 'cluster', fault_tolerant: false })
     const all = await Promise.all(Array.from({ length: 80 }, () => statuses('/limited')))
     expect(Object.groupBy(all.flat(), String))
@@ -62,13 +62,13 @@ describe('control planes and data planes @slow', () => {
       .lengthOf(100)
   })
 
-  it('answers probes and metrics on a data plane', async () => {
+  it('serves probes and metrics on a data plane', async () => {
     const status = `http://${edges[0].listeners.status_listen}`
     expect((await fetch(`${status}/status/ready`)).status).to.equal(200)
     expect(await (await fetch(`${status}/metrics`)).text()).to.match(/^troop_log_applied_position \d+/m)
   })
 
-  it('marks the rows of data planes, which keep older versions out', async () => {
+  it('records the role of data planes in their rows, which locks out versions before 0.5.0', async () => {
     const { database } = planes.group
     expect(await database.query(`select from nodes where role = 'data_plane'`)).to.have.lengthOf(2)
     expect(

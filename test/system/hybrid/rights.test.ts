@@ -1,4 +1,4 @@
-// What a real control plane allows and tells the holder of a data plane's certificate.
+// What a real control plane lets the holder of a data plane's certificate read and write.
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -19,7 +19,7 @@ import { runProgram } from '../../support/programs/run-program.ts'
 import { root } from '../../support/sources.ts'
 import { LinkTap } from './link-tap.ts'
 
-/** Only the table of `tickets` is issued. */
+/** Only the table of `tickets` is declared as `issued`, which lets data planes write to it. */
 const custom_plugins = ['tickets', 'guest-book'].map((name) => join(root, `test/support/plugins/${name}.ts`))
 const writable = [
   'gateway_oauth2_authorization_codes',
@@ -32,7 +32,7 @@ const writable = [
 const accountKey = 'the-key-of-an-acme-account'
 const apiKey = 'a-key-that-data-planes-need'
 
-describe('the rights of a data plane', () => {
+describe('the permissions of a data plane', () => {
   let far: RemotePlanes
   let database: TestDatabase
   let controlPlane: NodeProcess
@@ -75,7 +75,7 @@ describe('the rights of a data plane', () => {
     tap.stop()
   })
 
-  /** Returns the tables and views for which `call` ends otherwise than with a refusal. */
+  /** Returns the tables and views for which `call` is not rejected. */
   async function unrefused(call: (table: string) => Promise<unknown>): Promise<string[]> {
     const found: string[] = []
     for (const table of tables) {
@@ -90,7 +90,7 @@ describe('the rights of a data plane', () => {
 
   const meshSecret = async () => String((await database.query('select secret from cluster'))[0].secret)
 
-  it('writes only sessions, OAuth tokens and codes, and the issued tables of custom plugins', async () => {
+  it('allow writes only to sessions, OAuth tokens and codes, and the `issued` tables of custom plugins', async () => {
     expect(tables).to.include.members([
       'gateway_routes',
       'gateway_acme_accounts',
@@ -110,7 +110,7 @@ describe('the rights of a data plane', () => {
       expect(await unrefused(write), name).to.deep.equal(writable)
   })
 
-  it('reads no table without events, except the OAuth codes that it writes', async () => {
+  it('allow reads only of tables that the event log covers, and of the OAuth codes that it writes', async () => {
     const rows = await database.query(
       `select tgrelid::regclass::text as name from pg_trigger where tgname = 'log_change'`,
     )
@@ -134,7 +134,7 @@ describe('the rights of a data plane', () => {
     }
   })
 
-  it('cannot register, change or remove the row of a control plane', async () => {
+  it('do not allow it to register, change or remove the row of a control plane', async () => {
     const name = await nameOf(controlPlane)
     const identity = { name, address: '', version: '0.5.0', ttlSeconds: 60, refusesAfterMs: null }
     const attempts = [
@@ -147,7 +147,7 @@ describe('the rights of a data plane', () => {
       expect(await attempt().catch(String)).to.include('expected the name of a data plane')
   })
 
-  it('gets neither the secret of the mesh nor the login of Postgres, also in a rotation or an outage', async () => {
+  it('reveal neither the mesh secret nor the Postgres login, even in a rotation or an outage', async () => {
     const secrets = [await meshSecret(), database.password, database.database, accountKey]
     await runProgram(process.execPath, troopProgram, 'cluster', 'rotate-key', '-c', controlPlane.configPath)
     secrets.push(await meshSecret())

@@ -16,7 +16,7 @@ const { dataPlanes, routes, kilobitsPerSecond } = process.env.TEST_FULL_SIZE
   ? { dataPlanes: 30, routes: 100_000, kilobitsPerSecond: 2000 }
   : { dataPlanes: 3, routes: 5000, kilobitsPerSecond: 400 }
 
-describe('hybrid mode at size', function () {
+describe('hybrid mode at scale', function () {
   if (process.env.TEST_FULL_SIZE) this.timeout(900_000)
   let far: RemotePlanes
 
@@ -25,7 +25,7 @@ describe('hybrid mode at size', function () {
   const query = (text: string) => far.planes.group.database.query(text)
   const sessions = `from pg_stat_activity where datname = current_database() and application_name like 'troop%'`
 
-  it(`holds no further connection to Postgres for ${dataPlanes} idle data planes`, async function () {
+  it(`holds no additional connection to Postgres for ${dataPlanes} idle data planes`, async function () {
     far = await RemotePlanes.make(this, dataPlanes)
     const controlPlane = await far.planes.startControlPlane()
     const connections = async () => (await query(`select ${sessions}`)).length
@@ -85,7 +85,7 @@ describe('hybrid mode at size', function () {
     expect(dataPlane.output).not.to.include('full reload')
   })
 
-  it(`loads ${routes} routes over a slow link, while writes name the node and do not wait for it`, async function () {
+  it(`loads ${routes} routes over a slow link, while writes list the node as lagging and do not wait for it`, async function () {
     far = await RemotePlanes.make(this, 1)
     await query(`
       set local troop.bulk = on;

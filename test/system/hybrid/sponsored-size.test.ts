@@ -1,4 +1,5 @@
-// A data plane with little memory gets a large copy from its sponsor.
+// A data plane with little memory gets a large copy from its sponsor, the control plane that vouches for it
+// during a Postgres outage.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { testServer } from '../../support/datastore/postgres.ts'
@@ -11,7 +12,7 @@ import { troopOn } from '../../support/node/sponsoring.ts'
 const consumers = 100_000
 
 describe('a sponsored data plane with 256 MB', () => {
-  it(`starts with ${consumers} consumers, and answers liveness probes meanwhile`, async function () {
+  it(`starts with ${consumers} consumers, and responds to liveness probes meanwhile`, async function () {
     requireMemoryLimits(this)
     this.timeout(900_000)
     await using resources = new AsyncDisposableStack()

@@ -84,7 +84,7 @@ describe('a new data plane during a Postgres outage', () => {
     await expectCredentials(dataPlane)
   })
 
-  it('is shown with its sponsor', async () => {
+  it('is shown with its sponsor, the control plane that vouches for it', async () => {
     const [name, sponsor] = [await nameOf(dataPlane), await nameOf(controlPlane)]
     const members = JSON.parse(await troopOn(controlPlane, 'cluster', 'members', '--json'))
     const { data } = (await controlPlane.askGateway('GET', '/cluster')).body

@@ -1,5 +1,6 @@
-// A sponsor alone is cut off from Postgres while another control plane writes. No write may report success on
-// all nodes while the sponsored data plane serves older data. The tests build on each other.
+// A sponsor (a control plane that vouches for a new data plane) is the only node that is cut off from
+// Postgres while another control plane writes. No write may report success on all nodes while the sponsored
+// data plane serves older data. The tests build on each other.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
@@ -14,7 +15,7 @@ const keys = Array.from({ length: 500 }, (_, n) => `key-${n}`)
 /** Many of the writes wait for this time. */
 const cluster = { ...patientCluster, ack_timeout: '2s' }
 
-describe('writes beside a sponsor that is cut off from Postgres', () => {
+describe('writes while the control plane that sponsors a data plane is cut off from Postgres', () => {
   const resources = new AsyncDisposableStack()
   const unrevoked = [...keys]
   let planes: Planes
@@ -58,7 +59,7 @@ describe('writes beside a sponsor that is cut off from Postgres', () => {
 
   const statusOf = async (key: string) => (await dataPlane.call(`/?apikey=${key}`)).status
 
-  /** Revokes a key, and checks the promise. Returns the nodes that the response names. */
+  /** Revokes a key, and checks the write guarantee. Returns the nodes that the response lists as lagging. */
   async function revoke(): Promise<{ key: string; lagging: string[] }> {
     const key = String(unrevoked.pop())
     expect(await statusOf(key)).to.equal(200)
@@ -100,7 +101,7 @@ describe('writes beside a sponsor that is cut off from Postgres', () => {
     expect(data[0]).to.deep.include({ ip: member?.address, troop: { name, version: member?.version } })
   })
 
-  it('name the sponsor while the data plane is paused', async () => {
+  it('list the sponsor as lagging while the data plane is paused', async () => {
     const key = unrevoked.pop()
     dataPlane.signal('SIGSTOP')
     const { headers } = await writer.askGateway('DELETE', `/key-auths/${key}`)
@@ -109,7 +110,7 @@ describe('writes beside a sponsor that is cut off from Postgres', () => {
     await untilWritesSucceed()
   })
 
-  it('name the sponsor while the data plane is cut off', async () => {
+  it('list the sponsor as lagging while the data plane is cut off', async () => {
     cut(link)
     await expectSponsorNamed()
     expect((await membersOfWriter())[0]).to.include({ status: 'failed', sponsor: await nameOf(sponsor) })
@@ -118,7 +119,7 @@ describe('writes beside a sponsor that is cut off from Postgres', () => {
   })
 
   for (const signal of ['SIGKILL', 'SIGQUIT'] as const)
-    it(`name the sponsor after ${signal}, and after its restart`, async () => {
+    it(`list the sponsor as lagging after ${signal}, and after its restart`, async () => {
       await untilResumable(sponsor)
       sponsor.signal(signal)
       await sponsor.ended()
@@ -133,7 +134,7 @@ describe('writes beside a sponsor that is cut off from Postgres', () => {
     await untilWritesSucceed()
   })
 
-  it('name the data plane itself once the sponsor has registered it', async () => {
+  it('list the data plane itself as lagging once the sponsor has registered it', async () => {
     cut(link)
     toPostgres.reconnect()
     await sponsor.logged(/the start from the local copy is completed/)

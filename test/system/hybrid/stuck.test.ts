@@ -33,7 +33,7 @@ describe('a data plane that has missed a revocation', () => {
     await applyToAll(controlPlane, {
       services: [{ name: 'shop', url: planes.group.upstream.url, routes: [{ paths: ['/'] }] }],
       plugins: [{ name: 'key-auth' }],
-      // The limit of a read is a third of the rows, and so many give it a remainder.
+      // The limit of a read is a third of the rows, and this number leaves a remainder.
       consumers: Array.from({ length: 301 }, (_, n) => ({
         username: `caller-${n}`,
         keyauth_credentials: [{ key: `key-${n}` }],
@@ -68,7 +68,7 @@ describe('a data plane that has missed a revocation', () => {
     expect(dataPlane.output).to.not.include('rejected the call')
   })
 
-  it('keeps its caches and its copy while log and tables are refused, and both planes name it', async () => {
+  it('keeps its caches and its copy while reads of the log and the tables are rejected, and both planes report the problem', async () => {
     const [from, name] = [dataPlane.output.length, await nameOf(dataPlane)]
     tap.refused.add('log.fetch').add('store.scan')
     await revoke('key-1')
@@ -82,7 +82,7 @@ describe('a data plane that has missed a revocation', () => {
     await untilResumable(dataPlane)
   })
 
-  it('loads all rows once while only the log is refused', async () => {
+  it('loads all rows once while only reads of the log are rejected', async () => {
     const from = dataPlane.output.length
     tap.refused.delete('store.scan')
     await eventually(async () => expect(await statusOf('key-1')).to.equal(401))
@@ -92,7 +92,7 @@ describe('a data plane that has missed a revocation', () => {
     tap.refused.clear()
   })
 
-  it('loads all rows at a restart if the log is refused, and then opens its ports', async () => {
+  it('loads all rows at a restart if reads of the log are rejected, and then opens its ports', async () => {
     await untilResumable(dataPlane)
     dataPlane.signal('SIGTERM')
     await dataPlane.ended()
@@ -106,7 +106,7 @@ describe('a data plane that has missed a revocation', () => {
     expect([await statusOf('key-3'), await statusOf('key-2')]).to.deep.equal([401, 200])
   })
 
-  it('serves nothing while the datastore takes writes and refuses its registration', async () => {
+  it('serves nothing while the datastore accepts writes but rejects its registration', async () => {
     const { database } = planes.group
     const readiness = async () =>
       (await fetch(`http://${dataPlane.listeners.status_listen}/status/ready`)).text()

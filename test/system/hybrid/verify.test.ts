@@ -1,4 +1,4 @@
-// Local copies that differ from Postgres although no event says so. The tests build on each other.
+// Local copies that differ from Postgres because of changes without an event. The tests build on each other.
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ import { eventually } from '../../support/wait.ts'
 /** With their keys, they need more than one step of the comparison. */
 const consumers = 3000
 
-describe('local copies that nobody has told of a change @slow', () => {
+describe('local copies that missed a change without an event @slow', () => {
   let planes: Planes
   let controlPlane: NodeProcess
   let dataPlanes: NodeProcess[]
@@ -72,7 +72,7 @@ describe('local copies that nobody has told of a change @slow', () => {
       alter table ${table} enable always trigger log_change; commit`)
   }
 
-  it('are compared as a whole, without false alarms beside writes', async () => {
+  it('are compared in full, without false alarms during concurrent writes', async () => {
     let isWriting = true
     const writers = [0, 1, 2].map(async (writer) => {
       for (let i = writer; isWriting; i += 3)
@@ -97,7 +97,7 @@ describe('local copies that nobody has told of a change @slow', () => {
       await eventually(expectAllRight)
     })
 
-  it('are all repaired once one node has found a difference, also that of a stopped node', async () => {
+  it('are all repaired once one node has found a difference, including that of a stopped node', async () => {
     const [, stopped] = dataPlanes as [NodeProcess, NodeProcess]
     await writeToAll(controlPlane, 'POST /consumers/user-3/acls', { group: 'banned' })
     expect(await statusesOf('key-3')).to.deep.equal([403, 403])
@@ -121,7 +121,7 @@ describe('local copies that nobody has told of a change @slow', () => {
     expect(await checks()).to.have.length(1)
   })
 
-  it('are built again if they are deleted, and keep a banned consumer out meanwhile', async () => {
+  it('are rebuilt if they are deleted, and keep a banned consumer out meanwhile', async () => {
     const [node] = dataPlanes as [NodeProcess]
     const { copyDir, receiptFile } = workingDirAt(join(node.dir, 'work'))
     await rm(copyDir, { recursive: true })

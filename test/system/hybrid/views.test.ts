@@ -14,11 +14,11 @@ import type { NodeProcess } from '../../support/node/node-process.ts'
 import { linkAddress, Planes } from '../../support/node/planes.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-describe('views of data planes @slow', () => {
+describe('the reporting on data planes in commands and the Admin API @slow', () => {
   let planes: Planes
   let control: NodeProcess
   let near: NodeProcess
-  /** Links through `wire`. */
+  /** This data plane connects through the TCP proxy `wire`. */
   let far: NodeProcess
   let wire: TcpProxy
   let farName: string
@@ -120,7 +120,7 @@ describe('views of data planes @slow', () => {
     expect(await succeed(control, 'explain', 'http://any/pool')).to.include(`unhealthy: ${bad}`)
   })
 
-  it('purges, ends requests and asks for the keyring on data planes too', async () => {
+  it('purges, ends requests and queries the keyring on data planes too', async () => {
     await admin('POST', '/services/shop/routes', { name: 'cached', paths: ['/cached'] })
     const config = { strategy: 'memory', content_type: ['application/json', 'text/plain'] }
     await admin('POST', '/routes/cached/plugins', { name: 'proxy-cache', config })
@@ -134,7 +134,7 @@ describe('views of data planes @slow', () => {
     expect((await admin('GET', '/keyring')).nodes).to.include(farName)
   })
 
-  it('shows the requests of a data plane live, and finds a refused one by its id', async () => {
+  it('shows the requests of a data plane live, and finds a rejected one by its id', async () => {
     const tail = await EventClient.open(`${control.gatewayAdmin}/cluster/requests?path=/unknown`)
     await until(() => tail.events.length > 0)
     const id = (await far.call('/unknown')).headers.get('x-kong-request-id')
@@ -159,7 +159,7 @@ describe('views of data planes @slow', () => {
     expect((await far.call('/shop')).status).to.equal(200)
   })
 
-  it('names the control plane on a data plane, and sends other commands there', async () => {
+  it('reports the control plane when run on a data plane, and refers other commands to it', async () => {
     const { node } = await admin('GET', '/cluster')
     expect(await succeed(near, 'status'))
       .to.match(RegExp(`linked to +${node}`))
@@ -171,7 +171,7 @@ describe('views of data planes @slow', () => {
     }
   })
 
-  it('says why a data plane has no link, and removes it from all lists', async () => {
+  it('reports why a data plane has no link, and removes it from all lists', async () => {
     await wire.stop()
     await eventually(async () => expect((await admin('GET', '/cluster?status=failed')).total).to.equal(1))
     expect(await succeed(far, 'status'))
@@ -192,7 +192,7 @@ describe('views of data planes @slow', () => {
     expect((await admin('GET', '/cluster')).total).to.equal(2)
   })
 
-  it('claims no health when no node proxies', async () => {
+  it('reports no target health when no node has a proxy', async () => {
     near.signal('SIGTERM')
     await near.ended()
     expect((await control.askGateway('GET', '/upstreams/pool/health')).status).to.equal(503)

@@ -15,7 +15,7 @@ describe('an activation of the keyring', () => {
   let ask: Ask
   let exported: string
 
-  /** Returns the tables that have a secret in clear. */
+  /** Returns the tables that have a secret in plaintext. */
   async function tablesWithSecrets(): Promise<string[]> {
     const names = await group.database.query(`select tablename from pg_tables where schemaname = 'public'`)
     const found: string[] = []
@@ -57,7 +57,7 @@ describe('an activation of the keyring', () => {
   })
   after(() => group?.remove())
 
-  it('is refused while a node lacks the key, and names that node', async () => {
+  it('is rejected while a node lacks the key, and reports that node', async () => {
     const { node: name } = (await ask('GET /cluster')).body
     const { status, body } = await adminClientOf(nodes[1] as NodeProcess, '')('POST /keyring/activate', {
       key: first.id,
@@ -71,7 +71,7 @@ describe('an activation of the keyring', () => {
     expect(await tablesWithSecrets()).to.have.length.above(10)
   })
 
-  it('seals all tables and the key of the cluster, and changes no entity', async () => {
+  it('encrypts the secrets of all tables and the cluster key, and changes no entity', async () => {
     const [node] = nodes as [NodeProcess]
     await node.configure({ keyring_keys: [first.text, second.text] })
     node.signal('SIGHUP')
@@ -81,7 +81,7 @@ describe('an activation of the keyring', () => {
     expect((await group.database.query('select secret from cluster'))[0].secret).to.contain(first.id)
   })
 
-  it('leaves rows to be written, found, listed and revoked by their secrets', async () => {
+  it('still lets rows be written, found, listed and revoked by their secrets', async () => {
     const created = await ask('POST /consumers/mira/key-auth', { key: 'later-key' })
     expect([created.body.key, await statuses('later-key')]).to.deep.equal(['later-key', [200, 200]])
     expect((await ask('POST /consumers/mira/key-auth', { key: 'later-key' })).body.fields).to.deep.equal({
@@ -94,7 +94,7 @@ describe('an activation of the keyring', () => {
     expect(await group.database.query(`select from events where body like '%later-key%'`)).to.deep.equal([])
   })
 
-  it('takes no text from a dump as a key, and no clear key from SQL', async () => {
+  it('accepts neither ciphertext from a dump as an API key, nor a plaintext key written by SQL', async () => {
     const [{ key }] = await group.database.query('select key from gateway_keyauth_credentials')
     expect(await statuses(key)).to.deep.equal([401, 401])
     expect((await ask(`GET /key-auths/${encodeURIComponent(key)}`)).status).to.equal(404)
@@ -105,7 +105,7 @@ describe('an activation of the keyring', () => {
     expect(refusal).to.contain('only values that the active key')
   })
 
-  it('rotates, and says how long the log needs the former key', async () => {
+  it('rotates the key, and reports how long the event log needs the previous key', async () => {
     await activate(second.id)
     const { active, keys } = (await ask('GET /keyring')).body
     const [{ id: position }] = await group.database.query('select max(id) as id from datastore_keyring')
@@ -122,7 +122,7 @@ describe('an activation of the keyring', () => {
     expect(await tablesWithSecrets()).to.deep.equal([])
   })
 
-  it('switches off', async () => {
+  it('can be reversed, which turns the keyring off', async () => {
     expect((await activate('none')).active).to.equal(null)
     expect(await tablesWithSecrets()).to.have.length.above(10)
     const event = (await ask('GET /cluster/events?since=0&operation=reset')).body.data.at(-1)

@@ -16,7 +16,7 @@ import { eventually } from '../../support/wait.ts'
 const [first, second, foreign] = [testKey('first'), testKey('second'), testKey('foreign')]
 const keyring_keys = [first.text, second.text]
 
-function expectEnd({ code, stdout, stderr }: Ran, wanted: number, ...parts: string[]): string {
+function expectExit({ code, stdout, stderr }: Ran, wanted: number, ...parts: string[]): string {
   const output = stdout + stderr
   expect(code, output).to.equal(wanted)
   for (const part of parts) expect(output).to.include(part)
@@ -51,7 +51,7 @@ describe('troop keyring activate', () => {
   const heldUp = `from pg_stat_activity
     where datname = current_database() and wait_event_type = 'Lock' and query like 'lock table%'`
 
-  /** Holds activations up at a table until `act` has ended. */
+  /** Blocks activations at a table until `act` has finished. */
   async function whileHeldUp<Result>(act: () => Promise<Result>): Promise<Result> {
     const { host, port, user, password, database } = group.database
     const session = new pg.Client({ host, port, user, password, database })
@@ -71,7 +71,7 @@ describe('troop keyring activate', () => {
       await eventually(async () =>
         expect(await group.database.query(`select pid ${heldUp}`)).to.have.length(1),
       )
-      expectEnd(await keyring('activate', 'none', '--yes'), 1, 'another activation is running')
+      expectExit(await keyring('activate', 'none', '--yes'), 1, 'another activation is running')
       wire.cut()
       await meanwhile()
       return { ran }
@@ -81,38 +81,38 @@ describe('troop keyring activate', () => {
 
   it('neither prints nor sends a key that is given in place of its id', async () => {
     const roundTrips = await wire.countRoundTrips(async () => {
-      expectEnd(await keyring('activate', first.text), 1, `not a key ID; its ID is ${first.id}`)
-      expectEnd(await keyring('activate', first.text.slice(0, -3), '--json'), 1, 'key-id-invalid')
-      expectEnd(await keyring('activate', first.id, first.text), 1, 'Unexpected argument')
-      expectEnd(await keyring('activate', `--key=${first.text}`), 1, 'Nonexistent flag')
-      expectEnd(await keyring('activate', '--yes'), 1, 'troop keyring list')
+      expectExit(await keyring('activate', first.text), 1, `not a key ID; its ID is ${first.id}`)
+      expectExit(await keyring('activate', first.text.slice(0, -3), '--json'), 1, 'key-id-invalid')
+      expectExit(await keyring('activate', first.id, first.text), 1, 'Unexpected argument')
+      expectExit(await keyring('activate', `--key=${first.text}`), 1, 'Nonexistent flag')
+      expectExit(await keyring('activate', '--yes'), 1, 'troop keyring list')
     })
     expect(roundTrips).to.equal(0)
   })
 
-  it('names the node that lacks the key, before any question', async () => {
+  it('reports the node that lacks the key before it prompts', async () => {
     const missing = `${first.id} is missing on `
-    expectEnd(await keyring('list'), 0, `${first.id}  unused  1/2`, missing, node.clusterAddress, 'in clear')
-    expect(expectEnd(await keyring('activate', first.id), 1, missing)).not.to.include('This encrypts')
+    expectExit(await keyring('list'), 0, `${first.id}  unused  1/2`, missing, node.clusterAddress, 'in clear')
+    expect(expectExit(await keyring('activate', first.id), 1, missing)).not.to.include('This encrypts')
     await node.configure({ keyring_keys })
     node.signal('SIGHUP')
     await node.logged(/reloaded/)
   })
 
-  it('changes nothing without a yes', async () => {
+  it('changes nothing without a confirmation', async () => {
     const warnings = ['2 entities', 'wait or get a 503', 'If you lose the key, you lose the configuration']
-    expectEnd(await keyring('activate', first.id), 1, ...warnings, '--yes')
+    expectExit(await keyring('activate', first.id), 1, ...warnings, '--yes')
     const words = ['keyring', 'activate', first.id, '--admin', node.gatewayAdmin]
     expect((await line.answerOnTerminal('', ...words)).stdout).to.include('the answer was no')
-    expectEnd(await keyring('activate', 'None'), 0, 'Nothing to change')
+    expectExit(await keyring('activate', 'None'), 0, 'Nothing to change')
     expect((await state()).active).to.equal(null)
   })
 
-  it('switches on after a yes, and says where clear text remains', async () => {
+  it('turns the keyring on after a confirmation, and reports where plaintext remains', async () => {
     const words = ['keyring', 'activate', first.id.toUpperCase(), '--admin', node.gatewayAdmin]
     const ran = await line.answerOnTerminal('y', ...words)
     const places = [`before change ${(await state()).position},`, 'copy-set-aside/', 'dumps', 'erasure.md']
-    expectEnd(
+    expectExit(
       { ...ran, stderr: '' },
       0,
       `${first.id} is active, on 2 of 2 nodes`,
@@ -121,24 +121,24 @@ describe('troop keyring activate', () => {
     )
   })
 
-  it('follows a rotation whose connection breaks', async () => {
+  it('keeps tracking a rotation after its connection breaks', async () => {
     const ran = await cutDuring([second.id], async () => {})
-    expectEnd(
+    expectExit(
       ran,
       0,
       `${second.id} is active, on 2 of 2 nodes`,
       `encrypted with the key ${first.id}`,
       'rotate-key',
     )
-    expectEnd(await keyring('list'), 0, `${first.id}  needed  2/2`, `${second.id}  active  2/2`)
+    expectExit(await keyring('list'), 0, `${first.id}  needed  2/2`, `${second.id}  active  2/2`)
   })
 
-  it('goes on after Ctrl-C, and says so', async () => {
+  it('lets the activation continue after Ctrl-C, and reports that', async () => {
     const { position } = await state()
     const words = ['keyring', 'activate', second.id, '--yes', '--admin', node.gatewayAdmin]
     await whileHeldUp(async () => {
-      expectEnd(await line.interruptAt('Waiting for open writes', ...words), 130, 'The activation continues')
-      expectEnd(await keyring('list'), 0, 'An activation is running')
+      expectExit(await line.interruptAt('Waiting for open writes', ...words), 130, 'The activation continues')
+      expectExit(await keyring('list'), 0, 'An activation is running')
     })
     await eventually(async () => {
       const after = await state()
@@ -146,24 +146,24 @@ describe('troop keyring activate', () => {
     })
   })
 
-  it('exits with 4 if the activation has ended unseen and without effect', async () => {
+  it('exits with 4 if the activation ended without effect while the command was disconnected', async () => {
     const waiting = `select pg_terminate_backend(pid) ${heldUp}`
     const end = () => eventually(async () => expect(await group.database.query(waiting)).to.have.length(1))
-    expectEnd(await cutDuring([second.id, '--timeout', '1s'], end), 4, 'not confirmed')
+    expectExit(await cutDuring([second.id, '--timeout', '1s'], end), 4, 'not confirmed')
     await node.logged(/activation of the keyring failed/)
   })
 
-  it('exits with 3 and names a node that has not followed', async () => {
+  it('exits with 3 and reports a node that has not applied the activation', async () => {
     const kill = async () => peer.signal('SIGKILL')
     const ran = await cutDuring(['none', '--timeout', '5s', '--json'], kill)
-    expectEnd(ran, 3)
+    expectExit(ran, 3)
     const { lagging, ...result } = JSON.parse(ran.stdout)
     expect(result).to.include({ outcome: 'saved', active: null, applied: 1, nodes: 2 })
     expect(lagging.join()).to.include(peer.clusterAddress)
   })
 })
 
-describe('commands on a sealed datastore', () => {
+describe('commands on an encrypted datastore', () => {
   const resources = new AsyncDisposableStack()
   const missing = `sealed with the key ${first.id}`
   let database: TestDatabase
@@ -194,8 +194,8 @@ describe('commands on a sealed datastore', () => {
 
   async function expectImportSealed(words: readonly string[]): Promise<void> {
     await line.configure({ keyring_keys })
-    expectEnd(await line.troop('migrations', 'reset', '--yes'), 0)
-    expectEnd(await line.troop(...words), 0, 'Imported')
+    expectExit(await line.troop('migrations', 'reset', '--yes'), 0)
+    expectExit(await line.troop(...words), 0, 'Imported')
     const texts = await database.query(
       'select key from gateway_keyauth_credentials union all select secret from cluster',
     )
@@ -205,18 +205,18 @@ describe('commands on a sealed datastore', () => {
 
   it('warn of a reset after which another key would be active', async () => {
     await line.configure({ keyring_keys })
-    expectEnd(await line.troop('migrations', 'reset', '--yes'), 0)
-    expectEnd(await line.troop('migrations', 'up'), 0, `uses ${first.id}`)
+    expectExit(await line.troop('migrations', 'reset', '--yes'), 0)
+    expectExit(await line.troop('migrations', 'up'), 0, `uses ${first.id}`)
     await line.configure({ keyring_keys: keyring_keys.toReversed() })
-    expectEnd(await line.troop('migrations', 'reset', '--yes'), 0, `will use the key ${second.id}`)
+    expectExit(await line.troop('migrations', 'reset', '--yes'), 0, `will use the key ${second.id}`)
   })
 
-  it('seal an import from Kong from its first row', () => expectImportSealed(importKong))
+  it('encrypt an import from Kong from its first row', () => expectImportSealed(importKong))
 
-  it('seal an import of a file from its first row', () => expectImportSealed(['config', 'import', file]))
+  it('encrypt an import of a file from its first row', () => expectImportSealed(['config', 'import', file]))
 
   for (const [held, keys] of Object.entries({ 'a wrong key': [foreign.text], 'no key': [] })) {
-    it(`change nothing with ${held}, and name the id`, async () => {
+    it(`change nothing with ${held}, and report the id of the required key`, async () => {
       await line.configure({ keyring_keys: keys })
       const before = await events()
       const writers = [
@@ -227,8 +227,8 @@ describe('commands on a sealed datastore', () => {
         ['config', 'import', file, '--force'],
         [...importKong, '--replace'],
       ]
-      for (const words of writers) expectEnd(await line.troop(...words), 1, missing)
-      expectEnd(await line.troop('migrations', 'list', '--exit-code'), 0, missing, 'Executed migrations')
+      for (const words of writers) expectExit(await line.troop(...words), 1, missing)
+      expectExit(await line.troop('migrations', 'list', '--exit-code'), 0, missing, 'Executed migrations')
       expect(await events()).to.deep.equal(before)
     })
   }
@@ -236,19 +236,19 @@ describe('commands on a sealed datastore', () => {
   it('do not restart a node whose settings have lost the key', async () => {
     const cluster = { ...patientCluster, start_without_postgres: 'always' }
     await line.configure({ keyring_keys, cluster })
-    expectEnd(await line.troop('migrations', 'up'), 0)
-    expectEnd(await line.troop('start'), 0)
+    expectExit(await line.troop('migrations', 'up'), 0)
+    expectExit(await line.troop('start'), 0)
     const pid = await line.pid()
     await line.configure({ keyring_keys: [second.text], cluster })
-    expectEnd(await line.troop('restart'), 1, 'Not restarted', missing)
+    expectExit(await line.troop('restart'), 1, 'Not restarted', missing)
     expect((await line.status()).status).to.include({ pid, ready: true })
     await line.configure({ keyring_keys })
-    expectEnd(await line.troop('check', '--json'), 0)
-    expectEnd(await line.troop('restart'), 0)
+    expectExit(await line.troop('check', '--json'), 0)
+    expectExit(await line.troop('restart'), 0)
     expect(await line.pid()).not.to.equal(pid)
   })
 
-  it('keep keys in a variable from plugins and the log, also across a reload', async () => {
+  it('hide keys in an environment variable from plugins and the log, also across a reload', async () => {
     const env = { TROOP_KEYRING_KEYS: first.text }
     const plugin = join(line.dir, 'peek.mjs')
     await writeFile(

@@ -1,4 +1,5 @@
-// Sealed values that cannot be opened close what they concern, are named, and can be replaced or deleted.
+// A sealed (encrypted) value that cannot be decrypted makes the affected routes reject requests. It is
+// reported, and can be replaced or deleted.
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -17,7 +18,7 @@ const [key, other] = [testKey('first'), testKey('second')]
 const custom_plugins = [fileURLToPath(new URL('../../support/plugins/safes.ts', import.meta.url))]
 const certificateId = '00000000-0000-4000-8000-000000000001'
 
-describe('damaged values', () => {
+describe('a node with encrypted values that cannot be decrypted', () => {
   let group: NodeGroup
   let node: NodeProcess
   let ask: Ask
@@ -42,7 +43,7 @@ describe('damaged values', () => {
     await write(`PUT /routes/${name}`, { paths: [`/${name}`], service: { name } })
   }
 
-  /** Resolves with the problem, once the node has loaded the row and names it. */
+  /** Resolves with the problem, once the node has loaded the row and reports it. */
   async function damage(table: string, column: string, id: string, type = 'jsonb'): Promise<JsonObject> {
     await group.database.query(damageStatement(table, column, `id = '${id}'`, type))
     await write('PUT /consumers/marker', { custom_id: `${table} ${id}` })
@@ -70,7 +71,7 @@ describe('damaged values', () => {
   afterEach(() => eventually(async () => expect(await problems()).to.deep.equal([])))
   after(() => group?.remove())
 
-  it("closes a plugin's route, refuses a PATCH and an export, and takes a PUT without keeping a mask", async () => {
+  it('blocks the route of a damaged plugin, rejects a PATCH and an export, and accepts a PUT without storing a mask', async () => {
     await addRoute('shop')
     const plugin = { name: 'session', route: { name: 'shop' } }
     const { id } = await write('POST /plugins', plugin)
@@ -99,7 +100,7 @@ describe('damaged values', () => {
     expect((await write(`GET /plugins/${id}`)).config.secret).to.match(/^[^*]{16,}$/)
   })
 
-  it('lets requests pass without a logger, and closes all routes for the code of a global rewrite', async () => {
+  it('lets requests pass if a logger is damaged, but blocks all routes if the code of a global rewrite is', async () => {
     const logger = await write('POST /plugins', { name: 'file-log', config: { path: `${node.dir}/log` } })
     expect(await damage('gateway_plugins', 'config', logger.id)).to.include({ closes: false })
     await write(`DELETE /plugins/${logger.id}`)
@@ -111,7 +112,7 @@ describe('damaged values', () => {
     await write(`DELETE /plugins/${id}`)
   })
 
-  it('closes an API for its URL and for its plugin', async () => {
+  it('blocks a Kong 0.8 API whose URL or plugin is damaged', async () => {
     const api = { name: 'old', request_path: '/old', upstream_url: group.upstream.url }
     const { id, created_at } = await write('POST /apis', api, askApis)
     expect(await damage('apis', 'upstream_url', id, 'text')).to.include({ entity: 'apis', name: 'old' })
@@ -133,7 +134,7 @@ describe('damaged values', () => {
     expect(await statusOf('/old')).to.equal(200)
   })
 
-  it('closes an upstream', async () => {
+  it('blocks an upstream with a damaged value', async () => {
     const { id } = await write('POST /upstreams', { name: 'pool' })
     await write('POST /upstreams/pool/targets', { target: new URL(group.upstream.url).host })
     await addRoute('pooled', { url: 'http://pool' })
@@ -146,7 +147,7 @@ describe('damaged values', () => {
     expect(await statusOf('/pooled')).to.equal(200)
   })
 
-  it('closes the routes whose plugins refer to a vault', async () => {
+  it('blocks the routes whose plugins refer to a damaged vault', async () => {
     const { id } = await write('POST /vaults', { name: 'env', prefix: 'own', config: { prefix: 'PA' } })
     await addRoute('vaulted')
     const config = { secret: '{vault://own/th}' }
@@ -159,7 +160,7 @@ describe('damaged values', () => {
     await write('DELETE /vaults/own')
   })
 
-  it('fails the handshakes for a certificate, and closes the services that show it', async () => {
+  it('fails the handshakes for a damaged certificate, and blocks the services that present it', async () => {
     const pair = { cert: certificate, key: certificateKey, snis: ['shop.test'] }
     await write(`PUT /certificates/${certificateId}`, pair)
     await addRoute('mutual', {
@@ -179,7 +180,7 @@ describe('damaged values', () => {
     expect(await shakes('shop.test')).to.equal(true)
   })
 
-  it('names a credential whose key is damaged, and lets nobody in by its text', async () => {
+  it('reports a credential whose key is damaged, and does not accept its ciphertext as a key', async () => {
     await addRoute('keyed')
     await write('POST /routes/keyed/plugins', { name: 'key-auth' })
     await write('PUT /consumers/ann', {})
@@ -190,7 +191,7 @@ describe('damaged values', () => {
     await write(`DELETE /key-auths/${id}`)
   })
 
-  it('answers 503 for a refresh token that is damaged without an event, and names such a credential', async () => {
+  it('returns 503 for a refresh token that is damaged without an event, and reports such a credential', async () => {
     await addRoute('oauth')
     const config = {
       enable_authorization_code: true,
@@ -233,7 +234,7 @@ describe('damaged values', () => {
     await write(`DELETE /consumers/bob`)
   })
 
-  it('keeps a damaged row from a job, and starts no job with a damaged configuration', async () => {
+  it('hides a damaged row from a job, and starts no job with a damaged configuration', async () => {
     const untilReported = (text: string) =>
       eventually(async () => expect((await problems()).map(({ reason }) => reason).join()).to.contain(text))
     const { id } = await write('POST /consumers/ann/safes', { code: 'open-sesame' })
@@ -246,7 +247,7 @@ describe('damaged values', () => {
     await write(`DELETE /plugins/${plugin.id}`)
   })
 
-  it("serves on with a damaged secret of the cluster, which rotate-key and a node's start replace", async () => {
+  it("keeps serving with a damaged cluster secret, which rotate-key and a node's start replace", async () => {
     const spoil = async () => {
       await group.database.query(damageStatement('cluster', 'secret', 'true'))
       return named((await group.database.query('select id from cluster'))[0].id)
@@ -264,7 +265,7 @@ describe('damaged values', () => {
     expect(node.output).to.not.contain('heartbeat not written')
   })
 
-  it('warns of an active key that has left the settings, and of keys of which none is active', async () => {
+  it('warns of an active key that was removed from the settings, and of configured keys of which none is active', async () => {
     const reasonsWith = async (keyring_keys: string[]) => {
       const from = node.output.length
       await node.configure({ keyring_keys })

@@ -14,13 +14,13 @@ import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { DebianPostgres, requirePostgres } from '../../support/programs/debian-postgres.ts'
 import { eventually } from '../../support/wait.ts'
 
-describe('the guides on keys and losses', () => {
+describe('the guides on the keyring, a lost database and lost secrets', () => {
   const resources = new CleanupStack()
   let postgres: DebianPostgres
   let node: NodeProcess
   let ask: Ask
   let env: NodeJS.ProcessEnv
-  /** Each step adds one. */
+  /** Each step adds one API key. */
   const apiKeys: string[] = []
   /** The ids of the keyring's keys, in the order in which they were made. */
   const made = new Set<string>()
@@ -106,7 +106,7 @@ describe('the guides on keys and losses', () => {
   for (const [i, step] of steps.entries())
     it(`keep all entities under the newest key: step ${i + 1}, ${step.name}`, () => expectKeptBy(step))
 
-  it('recover under the active key of a file that has it last', async () => {
+  it('recover with the active key even if it is last in the key file', async () => {
     const { id, text } = testKey('appended')
     await writeKeys([...(await readKeys()), text])
     await ask('POST /keyring/activate', { key: id })

@@ -1,5 +1,5 @@
-// Entities with a word in each masked field. The fields of plugins come from the declarations: a new one gets
-// the word as a text, and the write is refused if it needs another form.
+// Entities with a marker string in each masked field. The fields of plugins come from the declarations: a new
+// one gets the marker as a string, and the write is rejected if it needs another form.
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import type { Json, JsonObject } from '../../../src/base/json.ts'
 import { type MaskedField, maskedFields } from '../../support/model/masked-fields.ts'
@@ -13,11 +13,11 @@ import { kongId } from '../../support/node/kong-rows.ts'
 
 export interface Marking {
   readonly word: string
-  /** Of a server of the test. All addresses in the entities lead there. */
+  /** The URL of a test server. All addresses in the entities point to it. */
   readonly url: string
 }
 
-/** Kong 0.8's ssl plugin stores nothing in its caches, and Troop refuses any value in the other fields. */
+/** Kong 0.8's ssl plugin stores nothing in its caches, and Troop rejects any value in the other fields. */
 const neverStored =
   /^config\.(_(cert|key)_der_cache|certificate|https?_proxy_host|(\w+\.)?auth\.(aws|gcp)_\w+)$/
 

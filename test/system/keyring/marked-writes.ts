@@ -1,4 +1,5 @@
-// The ways by which a secret gets into a cluster. Each way has its own word, so a find names its way.
+// The ways in which a secret gets into a cluster. Each way uses its own marker string, so a search hit
+// identifies the way.
 import { hash } from 'node:crypto'
 import { request } from 'node:https'
 import { text } from 'node:stream/consumers'
@@ -18,7 +19,7 @@ import { markedEntities, markedPlugins } from './marked-entities.ts'
 
 const wordOf = (way: string) => `${marker}-${way}-`.padEnd(32, '0')
 
-export const words = {
+export const markers = {
   import: wordOf('import'),
   api: wordOf('api'),
   smallFile: wordOf('small'),
@@ -35,9 +36,9 @@ const paths: Readonly<Record<string, string>> = {
   oauth2_credentials: 'oauth2',
 }
 
-/** Makes Kong's tables, which the first node imports. */
+/** Creates Kong's tables, which the first node imports. */
 export async function writeAsKong(database: Pick<TestDatabase, 'query'>, url: string): Promise<void> {
-  const word = words.import
+  const word = markers.import
   await database.query(kongSchema('3.9'))
   const grant = {
     id: kongId('grant'),
@@ -66,7 +67,7 @@ export async function writeByApi(node: NodeProcess, url: string): Promise<void> 
   const [gateway, apis, word] = [
     adminClientOf(node, emergencyToken),
     adminClientOf(node, emergencyToken, 'ask'),
-    words.api,
+    markers.api,
   ]
   for (const [kind, rows] of Object.entries(markedEntities({ word, url })))
     for (const row of rows) {
@@ -89,11 +90,11 @@ export async function writeByApi(node: NodeProcess, url: string): Promise<void> 
 /** A large file is applied by a child process, and with other triggers. */
 export async function writeByFiles(node: NodeProcess, url: string): Promise<void> {
   const gateway = adminClientOf(node, emergencyToken)
-  await succeed(gateway, 'POST /config/apply', filesOf(markedEntities({ word: words.smallFile, url })))
-  const { consumers = [], ...others } = markedEntities({ word: words.largeFile, url })
+  await succeed(gateway, 'POST /config/apply', filesOf(markedEntities({ word: markers.smallFile, url })))
+  const { consumers = [], ...others } = markedEntities({ word: markers.largeFile, url })
   const crowd = Array.from({ length: 1500 }, (_, i) => ({
     username: `caller-${i}`,
-    keyauth_credentials: [{ key: `${words.largeFile}-${i}` }],
+    keyauth_credentials: [{ key: `${markers.largeFile}-${i}` }],
   }))
   await succeed(gateway, 'POST /config/apply', filesOf({ ...others, consumers: [...consumers, ...crowd] }))
 }
@@ -103,7 +104,7 @@ export async function writeByTraffic(node: NodeProcess, url: string): Promise<st
   const [gateway, apis, word] = [
     adminClientOf(node, emergencyToken),
     adminClientOf(node, emergencyToken, 'ask'),
-    words.traffic,
+    markers.traffic,
   ]
   const oauth2 = { name: 'oauth2', config: { enable_authorization_code: true, provision_key: word } }
   const session = { name: 'session', config: { secret: word, storage: 'kong' } }
@@ -127,14 +128,14 @@ export async function writeByTraffic(node: NodeProcess, url: string): Promise<st
 
   const { status, headers } = await node.call('/session', { headers: { apikey: word } })
   expect([status, headers.has('set-cookie')]).to.deep.equal([200, true])
-  expect((await node.call(`/session?apikey=${words.refused}`)).status).to.equal(401)
+  expect((await node.call(`/session?apikey=${markers.refused}`)).status).to.equal(401)
   return [...(await signIn(node, '/route')), ...(await signIn(node, '/api'))]
 }
 
 async function signIn(node: NodeProcess, path: string): Promise<string[]> {
-  const client = { client_id: 'client', client_secret: words.traffic }
+  const client = { client_id: 'client', client_secret: markers.traffic }
   const authorize = async () => {
-    const grant = { response_type: 'code', provision_key: words.traffic, authenticated_userid: 'user' }
+    const grant = { response_type: 'code', provision_key: markers.traffic, authenticated_userid: 'user' }
     const { redirect_uri } = await postSecurely(node, `${path}/oauth2/authorize`, { ...client, ...grant })
     return new URL(redirect_uri as string).searchParams.get('code') as string
   }
@@ -163,17 +164,17 @@ async function postSecurely(node: NodeProcess, path: string, body: JsonObject): 
 /** The acme plugin writes these rows through the store, but only with an issuer. */
 export async function writeAsAcme(store: Store): Promise<void> {
   await store.write('acme', async (rows) => {
-    await rows.insert(tableOf(acmeAccounts), { api_uri: 'https://issuer.test', key: words.traffic })
-    await rows.insert(tableOf(acmeOrders), { host: 'shop.test', key: words.traffic })
+    await rows.insert(tableOf(acmeAccounts), { api_uri: 'https://issuer.test', key: markers.traffic })
+    await rows.insert(tableOf(acmeOrders), { host: 'shop.test', key: markers.traffic })
   })
 }
 
-/** Postgres and the node may log what they refuse. */
-export async function writeInVain(node: NodeProcess): Promise<void> {
+/** Postgres and the node may log what they reject. */
+export async function sendRejectedWrites(node: NodeProcess): Promise<void> {
   const [gateway, apis, key] = [
     adminClientOf(node, emergencyToken),
     adminClientOf(node, emergencyToken, 'ask'),
-    words.refused,
+    markers.refused,
   ]
   await succeed(gateway, 'POST /consumers/user/key-auth', { key })
   await succeed(apis, 'POST /consumers/mira/key-auth', { key })
@@ -181,7 +182,7 @@ export async function writeInVain(node: NodeProcess): Promise<void> {
   const incompressible = Array.from({ length: 300 }, (_, i) => kongId(String(i))).join('')
   const refused: readonly (readonly [Ask, string, JsonObject])[] = [
     [gateway, 'POST /consumers/caller-0/key-auth', { key }],
-    [gateway, `PATCH /key-auths/${words.api}`, { key }],
+    [gateway, `PATCH /key-auths/${markers.api}`, { key }],
     [gateway, 'POST /key-auths', { key: `${key}-orphan`, consumer: { id: kongId('nobody') } }],
     [gateway, 'POST /consumers/user/key-auth', { key: key + incompressible }],
     [gateway, 'POST /consumers/user/key-auth', { key: `${key}\0` }],

@@ -1,4 +1,5 @@
-// Nodes with sealed copies: what their disks show, and that a missing key costs nothing once it is back.
+// Nodes with sealed (encrypted) local copies: what their disks reveal, and that they recover fully once a
+// missing key is back.
 import { existsSync } from 'node:fs'
 import { cp, link, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -19,7 +20,7 @@ import { eventually, until } from '../../support/wait.ts'
 const [first, second, foreign] = [testKey('first'), testKey('second'), testKey('foreign')]
 const [third, fourth] = [testKey('third'), testKey('fourth')]
 
-describe('nodes with sealed copies', () => {
+describe('nodes with encrypted local copies', () => {
   let cluster: KeyedCluster
   let one: NodeProcess
   let two: NodeProcess
@@ -28,7 +29,7 @@ describe('nodes with sealed copies', () => {
     cluster = await KeyedCluster.start(this)
     one = await addNode()
     await one.launch()
-    // A new datastore takes the first key, but the copies must begin clear.
+    // A new datastore takes the first key, but the copies must start unencrypted.
     await activate('none')
     await cluster.configure(one)
     two = await addNode()
@@ -70,7 +71,7 @@ describe('nodes with sealed copies', () => {
     expect(status, text).to.equal(201)
   }
 
-  /** Returns the files of the working directory that have one of the texts. */
+  /** Returns the files of the working directory that have one of the strings. */
   async function filesWith(node: NodeProcess, ...texts: string[]): Promise<string[]> {
     const { path } = dirOf(node)
     const found: string[] = []
@@ -117,7 +118,7 @@ describe('nodes with sealed copies', () => {
     return until(async () => (await node.askGateway('GET', '/ready')).status === 200)
   }
 
-  /** Removes the second node, which does not answer, activates a key that it lacks, and revokes `apikey`. */
+  /** Removes the second node, which does not respond, activates a key that it lacks, and revokes `apikey`. */
   async function rotateWithoutTwo(former: TestKey, key: TestKey, apikey: string): Promise<void> {
     await replaceKeys(one, former, key)
     expect((await one.askGateway('DELETE', `/cluster/nodes/${await nameOf(two)}`)).status).to.be.below(300)
@@ -131,13 +132,15 @@ describe('nodes with sealed copies', () => {
     await cluster.client('pg_restore', '--single-transaction', '-d', 'gateway', dump)
   }
 
-  it('keep later secrets out of a clear copy, and delete it once the sealed one is whole', async () => {
+  it('keep later secrets out of an unencrypted copy, and delete it once the encrypted copy is complete', async () => {
     expect(await filesWith(one, '"key-398"')).to.not.deep.equal([])
-    // This node will find the activation and the secret in the log, behind the stamp of its clear copy.
+    // This node will find the activation and the secret in the log, after the position of its unencrypted
+    // copy.
     await leave(two)
     await activate(first.id)
     await addKey('later-secret')
-    // A second name keeps the clear file, and all that the node writes to it, after the node has deleted it.
+    // A hard link keeps the unencrypted file, and all that the node writes to it, after the node has deleted
+    // it.
     const witness = join(dirOf(two).path, 'witness')
     await link(join(dirOf(two).copyDir, 'rows.db'), witness)
     await two.launch()
@@ -153,7 +156,7 @@ describe('nodes with sealed copies', () => {
     }
   })
 
-  it('wait beside Postgres for a missing key, and start when it comes', async () => {
+  it('wait for a missing key while Postgres is reachable, and start when it is added', async () => {
     await replaceKeys(two, foreign)
     const refused = await cluster.troop(two, 'restart')
     expect([refused.code, refused.stdout.includes(first.id)], refused.stdout).to.deep.equal([1, true])
@@ -190,7 +193,7 @@ describe('nodes with sealed copies', () => {
     await settled()
   })
 
-  it('fetch the sealed events that a copy lacks from another node', async () => {
+  it('fetch the encrypted events that a copy lacks from another node', async () => {
     const { copyDir } = dirOf(two)
     const older = join(two.dir, 'older')
     two.signal('SIGSTOP')
@@ -213,7 +216,7 @@ describe('nodes with sealed copies', () => {
     await settled()
   })
 
-  it('keep their copies beside a restored dump, and serve nothing until they have its key', async () => {
+  it('keep their copies after a dump is restored, and serve nothing until they have its key', async () => {
     const dump = join(one.dir, 'first.dump')
     await cluster.client('pg_dump', '-Fc', '-f', dump, 'gateway')
     await activate(second.id)
@@ -266,7 +269,7 @@ describe('nodes with sealed copies', () => {
     expect(stdout).to.include('key: fetched-secret')
   })
 
-  it('serve nothing after a rotation that they have missed in a pause, until they have its key', async () => {
+  it('serve nothing after a rotation that they have missed while paused, until they have its key', async () => {
     expect(await statusOf(two, 'key-0')).to.equal(200)
     two.signal('SIGSTOP')
     await rotateWithoutTwo(second, third, 'key-0')
@@ -285,7 +288,7 @@ describe('nodes with sealed copies', () => {
     await settled()
   })
 
-  it('do not start from a copy after a missed rotation, also if Postgres then fails', async () => {
+  it('do not start from a copy after a missed rotation, even if Postgres then fails', async () => {
     await cluster.kill(two)
     await rotateWithoutTwo(third, fourth, 'key-2')
     const { copyId } = (await receiptOf(two)) ?? {}
@@ -305,7 +308,7 @@ describe('nodes with sealed copies', () => {
     await settled()
   })
 
-  it('serve on beside the datastore of another cluster whose key they lack', async () => {
+  it('keep serving if they are connected to the datastore of another cluster whose key they lack', async () => {
     for (const node of cluster.nodes) node.signal('SIGSTOP')
     await cluster.sql(`update cluster set id = gen_random_uuid();
       insert into datastore_keyring values (1000000, '${foreign.id}', '{}')`)

@@ -15,13 +15,13 @@ import type { MaskedField } from '../../support/model/masked-fields.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { storedMaskedFields } from './marked-entities.ts'
 import {
-  words,
+  markers,
+  sendRejectedWrites,
   writeAsAcme,
   writeAsKong,
   writeByApi,
   writeByFiles,
   writeByTraffic,
-  writeInVain,
 } from './marked-writes.ts'
 import { SearchedCluster, schema } from './searched-cluster.ts'
 
@@ -52,15 +52,15 @@ describe('secrets from before the keyring', () => {
   })
   after(() => cluster?.remove())
 
-  it('are found in each place, from each way', async () => {
+  it('are found in plaintext in each storage location, however they were written', async () => {
     const finds = await cluster.search(secrets)
     expect(finds).to.have.keys(everyPlace)
-    const { refused: _, ...stored } = words
+    const { refused: _, ...stored } = markers
     for (const place of everyPlace) expect(finds[place], place).to.include.members(Object.values(stored))
     expect(finds['log of Postgres']).to.have.members(secrets)
   })
 
-  it('outlast an activation', async () => {
+  it('remain in dumps, files, WAL and logs of Postgres after an activation', async () => {
     for (const node of cluster.nodes) {
       await node.configure({ keyring_keys: [key.text] })
       node.signal('SIGHUP')
@@ -84,7 +84,7 @@ describe('secrets from before the keyring', () => {
 
     await cluster.settled()
     for (const node of cluster.nodes)
-      expect((await node.call('/session', { headers: { apikey: words.traffic } })).status).to.equal(200)
+      expect((await node.call('/session', { headers: { apikey: markers.traffic } })).status).to.equal(200)
     expect(await cluster.search(secrets)).to.deep.equal({})
   })
 })
@@ -93,17 +93,17 @@ describe('secrets from before the keyring', () => {
 async function writeSecrets(cluster: SearchedCluster, keyring_keys: string[]): Promise<string[]> {
   const { url } = cluster.upstream
   await writeAsKong(cluster, url)
-  // What Kong has written is not the subject.
+  // The rows that Kong itself has written are not under test.
   await cluster.psql('troop', erasureStep(4))
   await cluster.emptyPostgresLog()
 
   const node = await cluster.startNode({ keyring_keys })
-  expect((await cluster.ask(`GET /key-auths/${words.import}`)).status, node.output).to.equal(200)
+  expect((await cluster.ask(`GET /key-auths/${markers.import}`)).status, node.output).to.equal(200)
   await cluster.startNode({ keyring_keys })
   await writeByApi(node, url)
   await writeByFiles(node, url)
   const issued = await writeByTraffic(node, url)
-  await writeInVain(node)
+  await sendRejectedWrites(node)
   const database = openDatabase(cluster.address as TestDatabase, { schema, keyringKeys: keyring_keys })
   await writeAsAcme(new PostgresStore(database)).finally(() => database.stop())
 
@@ -111,7 +111,7 @@ async function writeSecrets(cluster: SearchedCluster, keyring_keys: string[]): P
   await cluster.psql('gateway', `analyze ${tables.map(({ tablename }) => tablename)}`)
   await cluster.settled()
   const stored = await readSecrets(cluster, new Keyring(keyring_keys))
-  return [...new Set([marker, ...Object.values(words), ...issued, ...stored])]
+  return [...new Set([marker, ...Object.values(markers), ...issued, ...stored])]
 }
 
 /**
@@ -126,7 +126,9 @@ async function readSecrets(cluster: SearchedCluster, keyring: Keyring): Promise<
       decryptRow(keyring, table, row),
     )
     for (const { plugin, path } of ofTable) {
-      const texts = rows.filter(({ name }) => !plugin || name === plugin).flatMap((row) => textsAt(row, path))
+      const texts = rows
+        .filter(({ name }) => !plugin || name === plugin)
+        .flatMap((row) => stringsAt(row, path))
       const found = texts.flatMap((text) => (text.includes(marker) ? marker : longestRun(text)))
       expect(found, `secrets in ${table} ${plugin ?? ''} ${path.join('.')}`).to.not.deep.equal([])
       secrets.push(...found)
@@ -137,16 +139,16 @@ async function readSecrets(cluster: SearchedCluster, keyring: Keyring): Promise<
 
 /** Returns a part that stays the same in JSON and in SQL, if it is too long to occur by chance. */
 function longestRun(text: string): string[] {
-  // A session also has ids and the name of a table, which are no secrets.
+  // A session also has ids and the name of a table, which are not secrets.
   const rest = text.replace(/"([\da-f-]{36}|gateway_\w+)"/g, '')
   return (rest.match(/[\w+/-]{22,64}/g) ?? []).toSorted((a, b) => b.length - a.length).slice(0, 1)
 }
 
-function textsAt(value: Json, path: readonly string[]): string[] {
-  if (Array.isArray(value)) return value.flatMap((element) => textsAt(element, path))
+function stringsAt(value: Json, path: readonly string[]): string[] {
+  if (Array.isArray(value)) return value.flatMap((element) => stringsAt(element, path))
   if (!isObject(value)) return typeof value === 'string' ? [value] : []
   const [name, ...rest] = path
   return (name === undefined ? Object.values(value) : [value[name] ?? null]).flatMap((member) =>
-    textsAt(member, rest),
+    stringsAt(member, rest),
   )
 }

@@ -108,7 +108,7 @@ for (const [version, commit] of Object.entries(releases))
       expect(await readEntities(database)).to.deep.equal(original.stored)
     })
 
-    it('lets the release start again once the log has no sealed event', async () => {
+    it('lets the release start again once the log has no encrypted event', async () => {
       await stop(current)
       await pruneLog(database)
       expect(await readRequirements()).to.deep.equal(original.requirements)

@@ -16,8 +16,8 @@ import { retryUntil } from '../../support/wait.ts'
 /** Troop's tables are there, since Kong's are in `public`. */
 export const schema = 'troop_beside_public'
 
-/** By place, the secrets that it has. */
-export type Finds = Record<string, string[]>
+/** The secrets that were found, by storage location. */
+export type SecretsByLocation = Record<string, string[]>
 
 export class SearchedCluster {
   readonly nodes: NodeProcess[] = []
@@ -98,10 +98,10 @@ export class SearchedCluster {
   }
 
   /**
-   * Returns the places that have any of the secrets, in clear, in hex or in base64. It leaves out Kong's own
-   * tables.
+   * Returns the storage locations that contain any of the secrets, in plaintext, in hex or in base64. It
+   * leaves out Kong's own tables.
    */
-  async search(secrets: readonly string[]): Promise<Finds> {
+  async search(secrets: readonly string[]): Promise<SecretsByLocation> {
     await this.psql('troop', 'checkpoint')
     const data = join(this.#postgres.dir, 'data')
     const ofKong = await this.#filesOfKong()

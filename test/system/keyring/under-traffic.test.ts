@@ -46,8 +46,8 @@ const issuers: Readonly<Record<string, Issue>> = {
   '/session': async (node, name) => {
     const login = expectStatus(await node.call('/session', { headers: { apikey: 'key-of-ann' } }), 200)
     const headers = { cookie: login.headers.get('set-cookie')?.split(';')[0] as string }
-    // A slow activation can delay the row for longer than a login waits. Its cookie then says that the row is
-    // pending, and the first request that finds the row replaces it.
+    // A slow activation can delay the row for longer than a login waits. Its cookie then records that the row
+    // is pending, and the first request that finds the row replaces it.
     const found = await retryUntil(
       () => node.call('/session', { headers }),
       ({ status }) => status === 200,
@@ -79,7 +79,7 @@ function configuration(url: string) {
   })
 }
 
-describe('activations under traffic', () => {
+describe('keyring activations under traffic', () => {
   let server: TestServer
   let group: NodeGroup
   let nodes: [NodeProcess, NodeProcess]
@@ -129,7 +129,7 @@ describe('activations under traffic', () => {
     await server?.remove()
   })
 
-  it('refuse no valid credential, store none twice and miss no revocation', async () => {
+  it('reject no valid credential, store none twice and miss no revocation', async () => {
     let isRunning = true
     const rounds = new Map(Object.keys(issuers).map((path) => [path, 0]))
     const use = async ([path, issue]: [string, Issue]) => {
@@ -168,7 +168,7 @@ describe('activations under traffic', () => {
     expect(keys).to.have.members(['key-of-ann', 'unused-1', 'unused-2', 'lasting'])
   })
 
-  it('leave heartbeats and lookups alone while more writes wait than a node has connections', async () => {
+  it('do not block heartbeats or lookups while more writes wait than a node has connections', async () => {
     const from = nodes.map(({ output }) => output.length)
     let activation: Promise<TestResponse>
     let writes: Promise<TestResponse>[]

@@ -13,7 +13,7 @@ const [first, second] = [testKey('first'), testKey('second')]
 const keyring_keys = [first.text, second.text]
 const safes = fileURLToPath(new URL('../../support/plugins/safes.ts', import.meta.url))
 
-describe('an activation among unlike nodes', () => {
+describe('a keyring activation among nodes with different plugins', () => {
   let group: NodeGroup
 
   const activate = (node: NodeProcess, key: string) => node.askGateway('POST', '/keyring/activate', { key })
@@ -23,7 +23,7 @@ describe('an activation among unlike nodes', () => {
   })
   afterEach(() => group.remove())
 
-  it('covers the table of a later plugin, also from a node without it, beside cluster.encrypt', async () => {
+  it('encrypts the table of a plugin that was added later, even from a node without it, and with cluster.encrypt set', async () => {
     const settings = { keyring_keys, cluster: { ...patientCluster, encrypt: [generateKey(systemRandom)] } }
     const plain = await group.start(settings)
     const ask = adminClientOf(await group.start({ ...settings, custom_plugins: [safes] }), '')

@@ -1,4 +1,5 @@
-// `troop config from-apis` on a running node: what APIs answer, routes answer once the APIs are gone.
+// `troop config from-apis` on a running node: once the Kong 0.8 APIs are deleted, the converted routes give
+// the same responses.
 import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -29,7 +30,7 @@ const header = (name: string) => (answer: TestResponse) => answer.headers.get(na
 
 const isOfApi = ({ headers }: TestResponse) => !headers.has('x-kong-request-id')
 
-describe('APIs that become services and routes', () => {
+describe('Kong 0.8 APIs that become services and routes', () => {
   let group: NodeGroup
   let node: NodeProcess
   let line: CommandLine
@@ -62,7 +63,9 @@ describe('APIs that become services and routes', () => {
   const run = (...words: string[]): Promise<Ran> =>
     line.run(['config', ...words, '--admin', node.gatewayAdmin])
 
-  /** Plugins besides those that authenticate. Receivers tell whether a record has come since the request. */
+  /**
+   * Plugins besides those that authenticate. Receivers report whether a record has come since the request.
+   */
   async function casesOf(): Promise<Readonly<Record<string, Case>>> {
     const file = join(dir, 'records')
     await writeFile(file, '')
@@ -195,7 +198,7 @@ describe('APIs that become services and routes', () => {
     expect(isOfApi(await node.call('/busy'))).to.equal(false)
   })
 
-  it('keep their certificate, and refuse plain requests', async () => {
+  it('keep their certificate, and reject plain HTTP requests', async () => {
     await addApi('secure', { request_host: 'shop.example' })
     const config = { cert: sitesCertificate, key: sitesCertificateKey, only_https: true }
     await add('/apis/secure/plugins', { name: 'ssl', config })
@@ -247,7 +250,7 @@ describe('a file of converted APIs', () => {
     await group?.remove()
   })
 
-  it('has what has an equivalent, and the rest is told', async () => {
+  it('contains everything that has an equivalent, and the command reports the rest', async () => {
     const run = (...words: string[]) => line.run(['config', ...words, '--admin', node.gatewayAdmin])
     const { stdout, stderr } = await run('from-apis')
     const { body: bob } = await node.ask('GET', '/consumers/bob')

@@ -1,4 +1,4 @@
-// Writes at Kong's usual port, which has the Admin API of Kong 0.8.
+// Writes at Kong's default port, which has the Admin API of Kong 0.8.
 import { expect } from 'chai'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'

@@ -1,4 +1,4 @@
-// Places held by real nodes: over the threads of one, over three nodes, and through their deaths.
+// Concurrency slots on real nodes: across the threads of one node, across three nodes, and when nodes die.
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { createServer, get, type ServerResponse } from 'node:http'
@@ -12,7 +12,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { until } from '../../support/wait.ts'
 
-/** Ends the thread of a request that has a place and asks for it. */
+/** A plugin that terminates its thread if a request that holds a slot asks for that. */
 const fragile = `
   import { definePlugin } from 'troop'
   export const plugin = definePlugin({
@@ -80,7 +80,7 @@ describe('limit-conn on real nodes @slow', () => {
     return { status, abort: () => request.destroy() }
   }
 
-  /** Sends a request for each entry, and returns how many of them the service has got and keeps open. */
+  /** Sends a request for each entry, and returns how many of them the service has received and keeps open. */
   async function fill(targets: readonly NodeProcess[], path: string, headers = {}): Promise<number> {
     respond = (response) => response.writeHead(200).flushHeaders()
     const statuses = await Promise.all(targets.map((node) => send(node, path, headers).status))
@@ -114,7 +114,7 @@ describe('limit-conn on real nodes @slow', () => {
     expect(most).equal(10)
   })
 
-  it('has all places free after 1,000 aborted requests and a kill -9', async () => {
+  it('has all slots free after 1,000 aborted requests and a kill -9', async () => {
     await limit('aborts', { conn: 10, burst: 20, queue_timeout: 3000, policy: 'cluster' })
     respond = () => {}
     const clients = Array.from({ length: 50 }, async (_, client) => {
@@ -135,7 +135,7 @@ describe('limit-conn on real nodes @slow', () => {
     expect(await fill(Array(8).fill([first, second]).flat(), '/aborts')).equal(10)
   })
 
-  it('refuses the third WebSocket, and lets it in after a kill -9 of a holder', async () => {
+  it('rejects the third WebSocket, and lets it in after a kill -9 of a node that holds a slot', async () => {
     await limit('sockets', { conn: 2, policy: 'cluster' })
     const connect = (node: NodeProcess) =>
       new Promise((resolve) => {
@@ -160,7 +160,7 @@ describe('limit-conn on real nodes @slow', () => {
     await until(async () => (await connect(second)) === 'open')
   })
 
-  it('counts over all threads of a node and through a reload, and frees the places of a dead worker', async () => {
+  it('counts over all threads of a node and through a reload, and frees the slots of a dead worker', async () => {
     const [node, other] = nodes
     await limit('local', { conn: 3 })
     expect(await fill(Array(20).fill(node), '/local')).equal(3)

@@ -63,11 +63,11 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
     return passed
   }
 
-  /** @param age  makes all counts of the store one window older, and without marks, as 0.4.0 leaves them */
+  /** @param age  makes all counts of the store one window older, and without buckets, as 0.4.0 leaves them */
   function storeSuite(store: () => JsonObject, age: () => Promise<unknown>, stop: () => Promise<void>): void {
     const limit = (config: JsonObject) => addRoute({ ...store(), ...config })
 
-    it('grants exactly 100 of 600 requests, and counts the refused ones in the full window alone', async () => {
+    it('grants exactly 100 of 600 requests, and counts the rejected ones only in the window that is full', async () => {
       const path = await limit({ limit: [100, 500], window_size: [size, size - 1] })
       expect(await passedOf(600, path)).equal(100)
       for (let i = 0; i < 2; i++)
@@ -84,7 +84,7 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
       expect((await nodeFor(0).call(one)).headers.get(`x-ratelimit-remaining-${size}`)).equal('30')
     })
 
-    it('grants after the edge of a window only the share that no longer overlaps', async () => {
+    it('grants, after a window boundary, only the share of the limit that the previous window no longer covers', async () => {
       const configs = [{}, { window_size: [sizeAt(0.35)] }, { window_type: 'fixed' }]
       const paths = await Promise.all(
         configs.map((config) => limit({ limit: [10], disable_penalty: true, ...config } as JsonObject)),
@@ -114,7 +114,7 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
       expect((await nodeFor(1).call(path)).status).equal(200)
     })
 
-    it('counts for each node with sync_rate -1, and in the background above 0', async () => {
+    it('counts per node with sync_rate -1, and syncs in the background with a sync_rate above 0', async () => {
       expect(await passedOf(30, await limit({ limit: [5], sync_rate: -1 }))).equal(15)
       const path = await limit({ limit: [5], sync_rate: 0.1, disable_penalty: true })
       for (let i = 0; i < 7; i++) expect((await nodeFor(1).call(path)).status).equal(i < 5 ? 200 : 429)
@@ -124,7 +124,7 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
       expect((await nodeFor(2).call(path)).status).equal(429)
     })
 
-    it('continues on each node from its last count while the store is away', async () => {
+    it('continues on each node from its last count while the store is unreachable', async () => {
       const [path, other] = [await limit({ limit: [100] }), await limit({ limit: [100] })]
       expect(await passedOf(60, path)).equal(60)
       for (const node of group.nodes) await node.call(path)
@@ -135,7 +135,7 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
     })
   }
 
-  it('accepts the defaults of fields that it lacks, and names the field that it refuses', async () => {
+  it('accepts unsupported fields at their defaults, and otherwise reports the field that it rejects', async () => {
     const redis = {
       sentinel_nodes: null,
       keepalive_pool_size: 256,
@@ -167,7 +167,7 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
     }
   })
 
-  it('keeps the count of a consumer in another group, and can count a group as one', async () => {
+  it('keeps the count of a consumer that moves to another group, and can count a group as one', async () => {
     const path = await addRoute({ limit: [1] })
     await post(`/routes${path}/plugins`, { name: 'key-auth' })
     const plans = {

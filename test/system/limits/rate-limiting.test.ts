@@ -1,4 +1,4 @@
-// Limits held by real nodes: over all threads of one, over several nodes, and through an outage of the
+// Rate limits on real nodes: over all threads of one, over several nodes, and through an outage of the
 // datastore.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -11,7 +11,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, type TestResponse } from '../../support/node/node-process.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-/** Ends the thread that it runs on when a request says so. */
+/** A plugin that terminates its thread when a request asks for that. */
 const fragile = `
   import { definePlugin } from 'troop'
   export const plugin = definePlugin({
@@ -30,7 +30,7 @@ const statuses = (answers: readonly TestResponse[]) => {
   return counts
 }
 
-/** What each answer that passed says is left, from most to least. */
+/** Returns the remaining quota that each accepted response reports, in descending order. */
 const leftOf = (answers: readonly TestResponse[], period: string) =>
   answers
     .filter(({ status }) => status === 200)
@@ -39,7 +39,7 @@ const leftOf = (answers: readonly TestResponse[], period: string) =>
 
 const countdown = (limit: number) => Array.from({ length: limit }, (_, i) => limit - 1 - i)
 
-/** Each on a connection of its own, so that they reach all threads. */
+/** Sends each request on a new connection, so that they reach all threads. */
 const call = (node: NodeProcess, path: string, headers = {}) =>
   node.call(path, { headers: { connection: 'close', ...headers } })
 
@@ -243,7 +243,7 @@ describe('rate-limiting on nodes whose link to Postgres is cut @slow', () => {
       (await group.database.query('select used[6]::int as used from ratelimiting_metrics')).map(
         ({ used }) => used,
       )
-    // The batches that the cut has swallowed are lost, since they might have arrived.
+    // The batches that the cut has dropped are not sent again, since they might have arrived.
     await eventually(async () => expect(Math.max(...((await stored()) as number[]))).to.be.within(130, 200))
     const leftAt = async (path: string) => leftOf([await call(one, path), await call(two, path)], 'year')
     expect(await leftAt('/strict')).to.deep.equal([69, 68])

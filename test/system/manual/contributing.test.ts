@@ -1,4 +1,4 @@
-// The pages for contributors, held against the sources.
+// The pages for contributors, checked against the sources.
 import { existsSync, mkdtempDisposableSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, relative } from 'node:path'
@@ -29,7 +29,7 @@ describe('the pages for contributors', () => {
     expect(await compiling.catch((error) => `${error}${error.stdout}`)).to.equal('')
   })
 
-  it('name only files and folders that exist', () => {
+  it('mention only files and folders that exist', () => {
     const named = ['contributing', 'releasing'].flatMap(
       (name) => pageOf(name).match(/(?<=`)(src|test|migrations|docs)\/[\w./-]+(?=`)/g) ?? [],
     )

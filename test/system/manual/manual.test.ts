@@ -21,7 +21,7 @@ import { root } from '../../support/sources.ts'
 import { until } from '../../support/wait.ts'
 
 interface Example {
-  /** Of the page, and of the part of it. */
+  /** The title of the page and of its section. */
   readonly title: string
   readonly file: string
   readonly commands: string
@@ -44,7 +44,7 @@ const examples = pages.flatMap((page): Example[] => {
     }),
   )
 })
-/** The service and the route that the others continue. */
+/** The service and the route on which the other examples build. */
 const [{ file: base } = { file: '' }] = examples
 
 describe('examples of the manual', () => {
@@ -54,7 +54,7 @@ describe('examples of the manual', () => {
   let spans: Upstream
   let logs: Upstream
   let datagrams: UdpSink
-  /** By the ports that the pages have. */
+  /** Keyed by the port numbers in the pages. */
   let ports: Readonly<Record<string, number>>
 
   before(async () => {
@@ -62,7 +62,7 @@ describe('examples of the manual', () => {
     resources.defer('directory', () => rm(dir, { recursive: true, force: true }))
     const database = await testDatabase()
     resources.defer('database', () => database.drop())
-    // Stands in for the program of syslog, so that nothing reaches the syslog of this machine.
+    // Replaces the syslog program, so that nothing reaches the syslog of this machine.
     const logger = join(dir, 'bin', 'logger')
     await mkdir(join(dir, 'bin'))
     await writeFile(logger, '#!/bin/sh\nexec cat > /dev/null\n')

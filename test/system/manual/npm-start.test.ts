@@ -1,5 +1,5 @@
-// Follows README, the first gateway, the guides that name `npm start` and the commands that it prints, on one
-// cluster of `troop dev`. The test gives that cluster free ports, temporary folders and more time for a
+// Follows README, the first gateway, the guides that mention `npm start` and the commands that it prints, on
+// one cluster of `troop dev`. The test gives that cluster free ports, temporary folders and more time for a
 // write, and no other setting.
 import { access, mkdir, readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
@@ -22,7 +22,7 @@ import { ScriptedModel } from '../../support/plugins/scripted-model.ts'
 
 describe('the cluster of `npm start`', () => {
   const resources = new CleanupStack()
-  /** Maps each port that the pages name to the test's own. */
+  /** Maps each port that the pages mention to the test's own. */
   const ports: Record<string, number> = {}
   let home: string
   let dev: RunningProgram
@@ -33,13 +33,13 @@ describe('the cluster of `npm start`', () => {
     resources.defer('folder', () => place.remove())
     home = place.root
     const env = { PATH: process.env.PATH, HOME: home }
-    // `troop dev` takes a free port in place of the usual one if a listener's variable is set.
+    // `troop dev` takes a free port in place of the default one if a listener's variable is set.
     const listeners = Object.keys(defaultPorts(1, 'traditional')).map((variable) => [variable, '127.0.0.1:0'])
     dev = new RunningProgram(process.execPath, [troopProgram, 'dev'], {
       ...env,
       ...Object.fromEntries(listeners),
       TROOP_POSTGRES_EMBEDDED_DIR: join(home, 'server'),
-      // On a busy machine, a healthy node can need more than the usual second to confirm a change.
+      // On a busy machine, a healthy node can need more than the default second to confirm a change.
       TROOP_CLUSTER_ACK_TIMEOUT: '10s',
     })
     resources.defer('cluster', () => dev.remove())
@@ -56,7 +56,7 @@ describe('the cluster of `npm start`', () => {
   })
   after(() => resources.release())
 
-  // A file without entities is refused, so one consumer stays.
+  // A file without entities is rejected, so one consumer stays.
   beforeEach('delete the entities', async () => {
     const files = [{ name: 'kong.yml', text: '{_format_version: "3.0", consumers: [{username: reader}]}' }]
     const answer = await send('POST', `http://127.0.0.1:${ports[8002]}/config/apply`, { files, prune: true })
@@ -88,7 +88,7 @@ describe('the cluster of `npm start`', () => {
     )
   }
 
-  it('names the ports for HTTPS', () => {
+  it('prints the ports for HTTPS', () => {
     expect(dev.output).to.include(localize('HTTPS on ports 8443, 8453, 8463.'))
   })
 
@@ -96,7 +96,7 @@ describe('the cluster of `npm start`', () => {
 
   for (const guide of guidesForNpmStart) it(`gives the output of ${guide}`, () => reader.follow(guide))
 
-  it("gives the output of README's five minutes", async () => {
+  it('gives the output of the five-minute tour in the README', async () => {
     const [, block = ''] =
       /## The first five minutes.*?```sh\n(.*?)```/s.exec(readPage('../../README.md')) ?? []
     expect(block).to.include('cluster members').and.include('cluster force-leave')
@@ -105,7 +105,7 @@ describe('the cluster of `npm start`', () => {
       .replace(/^# \S.*\n/gm, '')
       .replaceAll('laptop', hostname())
     for (const commands of lines.split(/(?<=^# .*\n)(?!#)/m)) {
-      // The others take about a second to give a node up, which is less than a reader needs.
+      // The other nodes take about a second to mark a node as failed, which is less than a reader needs.
       if (commands.includes('cluster members')) await dev.printed(/node 3: failed/)
       expectShownOutput(commands, (await reader.run(commands)).replace(/\s+/g, ' '))
     }
@@ -144,7 +144,7 @@ describe('the cluster of `npm start`', () => {
     expect((await type(/clean up after these/)).trim()).to.equal('')
   })
 
-  it('chooses ports below the range from which outgoing connections take theirs', async () => {
+  it('chooses ports below the ephemeral port range', async () => {
     const chosen = [...(await readDevFile('node-1/settings.sh')).matchAll(/127\.0\.0\.1:(\d+)/g)]
     expect(chosen.filter(([, port]) => Number(port) < 32_768)).to.have.length(6)
   })

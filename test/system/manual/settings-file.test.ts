@@ -23,7 +23,7 @@ describe('guides of the manual on a node with a settings file', () => {
   let postgres: DebianPostgres
   let node: NodeProcess
   let reader: Reader
-  /** Maps each port that the pages name to the test's own. */
+  /** Maps each port that the pages mention to the test's own. */
   const ports: Record<string, number> = {}
   const database = () => ({ host, port: postgres.port, user: 'troop', password: secret, database: 'troop' })
 
@@ -55,7 +55,7 @@ describe('guides of the manual on a node with a settings file', () => {
       TROOP_ADMIN_TOKEN: secret,
     }
     reader = new Reader({ dir, env, localize, configure: (settings) => node.configure(settings) })
-    // The nodes that guides start are no children of this process.
+    // The nodes that guides start are not children of this process.
     for (const workingDir of ['work', 'work-edge'])
       resources.defer(workingDir, async () => void (await stopNode(join(node.dir, workingDir))))
     await resetEntities()
@@ -91,7 +91,7 @@ describe('guides of the manual on a node with a settings file', () => {
     expect(answer.status, answer.text).to.equal(200)
   }
 
-  it('names only metrics that exist, in all guides and in the file of alerts', () => {
+  it('mentions only metrics that exist, in all guides and in the file of alerts', () => {
     const alerts = '../deploy/alerts.yml'
     expect(parse(readPage(alerts)).groups).to.not.be.empty
     const reference = readPage('../reference/metrics.md')

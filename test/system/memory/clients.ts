@@ -55,7 +55,7 @@ export class Clients implements Disposable {
   readonly #tlsPort: number
   /**
    * The default key shares cost ten times as much. One thread that plays 800 clients would compute them for
-   * seconds, and answer no handshake meanwhile.
+   * seconds, and respond to no handshake meanwhile.
    */
   readonly #secureContext = createSecureContext({ ecdhCurve: 'X25519' })
   readonly #sockets = new Set<Socket>()
@@ -141,7 +141,7 @@ export class Clients implements Disposable {
         reject(new Error(`the stream was closed with code ${body.rstCode}`))
       })
     })
-    // `close` would end the request first, so that a part could pass for the whole.
+    // `close` would end the request first, so that a partial body could be mistaken for a complete one.
     return { body, reply, abort: () => aborter.abort() }
   }
 
@@ -178,7 +178,7 @@ export class Clients implements Disposable {
 
 /**
  * Node's HTTP/2 client reads nothing while a write is under way, and can miss a reset that comes meanwhile.
- * Its streams would then stay open for good. The second check leaves it time to read what has arrived.
+ * Its streams would then stay open forever. The second check leaves it time to read what has arrived.
  */
 function closeAfterReset(socket: Socket, http2: ClientHttp2Session): void {
   let checksFailed = 0

@@ -10,10 +10,10 @@ import type { Launch } from '../../support/node/node-process.ts'
 import { eventually, until } from '../../support/wait.ts'
 import { outOfMemory, planServices } from './jobs.ts'
 import { describeSize, programUnderTest, type Size, sizes } from './limited-node.ts'
+import { atOnce, MemoryScenario, overloadOutcome, withConcurrency } from './memory-scenario.ts'
 import type { Buffers } from './narrow-sockets.ts'
 import { orderOf, untilReleased } from './payload.ts'
 import { type Outcome, tally, transfer } from './transfer.ts'
-import { atOnce, beyondRoom, inTurns, Trial } from './trial.ts'
 
 const mb = 2 ** 20
 const run = promisify(execFile)
@@ -34,42 +34,42 @@ describe('a node in a container', () => {
   afterEach(() => releases?.disposeAsync())
   after(() => suiteReleases.disposeAsync())
 
-  const start = (size: Size, buffers?: Buffers) => Trial.start(program, size, releases, buffers)
+  const start = (size: Size, buffers?: Buffers) => MemoryScenario.start(program, size, releases, buffers)
 
   for (const size of sizes)
     describe(`of ${describeSize(size)}`, () => {
       const scale = size.limitMb === 256 ? 1 : 3
 
-      it('turns away the idle TLS WebSockets that do not fit', async () => {
+      it('rejects the idle TLS WebSockets that do not fit', async () => {
         const trial = await start(size)
         // A slow machine takes longer to open them all than the default timeout lets the first ones idle.
         await trial.node.process.askGateway('PATCH', '/services/load', {
           read_timeout: 600_000,
           write_timeout: 600_000,
         })
-        await trial.expectServed(() => trial.holdWebSockets(2500 * scale, true), beyondRoom, 1 / 5)
+        await trial.expectServed(() => trial.holdWebSockets(2500 * scale, true), overloadOutcome, 1 / 5)
       })
 
       it('survives 1200 TLS clients that pause in a download, with default buffers', async () => {
         const trial = await start(size, 'default')
-        await trial.expectServed(() => trial.pauseDownloads(1200), beyondRoom, 1 / 20)
+        await trial.expectServed(() => trial.pauseDownloads(1200), overloadOutcome, 1 / 20)
       })
 
-      it('survives a large plan beside uploads that wait for their service', async () => {
+      it('survives a large plan during uploads that wait for their service', async () => {
         const trial = await start(size)
         const plan = await trial.survive(async () => {
           const uploads = waitingUploads(trial, 1500, 100_000)
           const plan = await planServices(trial.node, 6000)
           trial.services.release()
           expect(
-            (await uploads).filter((outcome) => outcome !== 'complete' && !beyondRoom.test(outcome)),
+            (await uploads).filter((outcome) => outcome !== 'complete' && !overloadOutcome.test(outcome)),
           ).to.deep.equal([])
           return plan
         })
         expect(plan).to.be.oneOf(['complete', outOfMemory])
       })
 
-      it('ends a job that outgrows it, and then runs one that fits', async () => {
+      it('kills a job that exceeds the memory limit, and then runs one that fits', async () => {
         const trial = await start(size)
         const { node } = trial
         const plans = await trial.survive(async () => [
@@ -79,12 +79,12 @@ describe('a node in a container', () => {
         expect(plans).to.deep.equal([outOfMemory, 'complete'])
       })
 
-      it('rejects slow readers that do not fit, and cuts off none that it has admitted', async () => {
+      it('rejects slow readers that do not fit into memory, and cuts off none that it has admitted', async () => {
         const trial = await start(size)
         await trial.expectServed(() => readSlowly(trial, 1000), /^(503 \S|no response)/, 1 / 10)
       })
 
-      it('follows a lower and a higher limit', async () => {
+      it('adapts when its memory limit is lowered or raised', async () => {
         const trial = await start({ ...size, limitMb: 4096 })
         const { node, services } = trial
         const budgetMb = async () =>
@@ -100,7 +100,7 @@ describe('a node in a container', () => {
             services.release()
             return uploads
           },
-          beyondRoom,
+          overloadOutcome,
           1 / 5,
         )
         await node.group.setLimit(2048 * mb)
@@ -108,17 +108,19 @@ describe('a node in a container', () => {
       })
     })
 
-  it("leaves a writer's job its reserve while traffic fills the budget", async () => {
+  it('keeps memory in reserve for an admin job while traffic fills the memory budget', async () => {
     const trial = await start(small)
     const plan = await trial.survive(async () => {
-      await inTurns(2500, 25, () => once(trial.clients.openWebSocket('/load/', true), 'open').catch(() => {}))
+      await withConcurrency(2500, 25, () =>
+        once(trial.clients.openWebSocket('/load/', true), 'open').catch(() => {}),
+      )
       expect((await trial.node.metrics()).value('troop_memory_budget_used_bytes')).to.be.above(180 * mb)
       return planServices(trial.node, 400)
     })
     expect(plan).to.equal('complete')
   })
 
-  it('counts the embedded Postgres and files on a tmpfs', async () => {
+  it('counts the memory of the embedded Postgres and files on a tmpfs', async () => {
     const { node } = await start({ ...small, isDbless: true })
     const file = `/dev/shm/troop-test-${node.process.pid}`
     releases.defer(async () => void (await run('rm', ['-f', file])))
@@ -152,7 +154,7 @@ describe('a node in a container', () => {
     expect(process.output).not.to.include('the memory is nearly used up')
   })
 
-  it('serves 63 open requests beside a program that fills it, and reports that program', async () => {
+  it("serves 63 open requests next to a program that fills the container's memory, and reports that program", async () => {
     const trial = await start(small)
     const { group, process: node } = trial.node
     const fillerMb = Math.round(218 - group.use.unreclaimable / mb)
@@ -169,7 +171,7 @@ describe('a node in a container', () => {
     await trial.node.expectUnharmed()
   })
 
-  it('slows no other connection beside twelve paused downloads in 512 MB', async () => {
+  it('slows no other connection during twelve paused downloads in 512 MB', async () => {
     const trial = await start({ limitMb: 512, workers: 1 }, 'default')
     const { node, services, clients } = trial
     await node.addRoute('video', services.url, { response_buffering: false })
@@ -194,7 +196,11 @@ describe('a node in a container', () => {
 })
 
 /** The service responds once it is released. */
-function waitingUploads({ clients }: Trial, count: number, requestBytes: number): Promise<Outcome[]> {
+function waitingUploads(
+  { clients }: MemoryScenario,
+  count: number,
+  requestBytes: number,
+): Promise<Outcome[]> {
   return atOnce(count, (offset) => {
     const order = orderOf({ offset, requestBytes, pause: 'head', pauseMs: untilReleased })
     return transfer(clients, { protocol: 'http', path: '/load/', order })
@@ -202,7 +208,7 @@ function waitingUploads({ clients }: Trial, count: number, requestBytes: number)
 }
 
 /** TLS clients begin a download of 500 kB within three seconds, and read it at 10 kB/s for 25 seconds. */
-function readSlowly({ clients }: Trial, count: number): Promise<Outcome[]> {
+function readSlowly({ clients }: MemoryScenario, count: number): Promise<Outcome[]> {
   const slowUntil = performance.now() + 25_000
   const afterChunk = (bytes: number) =>
     setTimeout(Math.min(bytes / 10, Math.max(0, slowUntil - performance.now())))
@@ -214,7 +220,7 @@ function readSlowly({ clients }: Trial, count: number): Promise<Outcome[]> {
 }
 
 /** Returns the largest receive window that the node offers during an upload of 16 MB. */
-async function windowOfUpload({ clients }: Trial): Promise<number> {
+async function windowOfUpload({ clients }: MemoryScenario): Promise<number> {
   const socket = clients.connect()
   socket.write(`POST /load/logs HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${16 * mb}\r\n\r\n`)
   let largest = 0

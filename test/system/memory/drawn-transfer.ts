@@ -1,4 +1,5 @@
-// Draws the transfers of the mixed load: route, protocol, sizes, shape, framing, and the pace of both ends.
+// Randomly generates the transfers of the mixed load: route, protocol, sizes, shape, framing, and the pace of
+// both ends.
 import type { Random } from '../../../src/base/random.ts'
 import { between, pick, whole } from '../../simulation/chance.ts'
 import type { MixedRoute } from './mix.ts'
@@ -9,7 +10,7 @@ export interface Pace {
   readonly name: string
   readonly client?: NonNullable<Transfer['stop']>
   readonly service?: Order['pause']
-  /** Without it, a client aborts. */
+  /** If this is undefined, the client aborts instead of pausing. */
   readonly ms?: number
 }
 
@@ -67,7 +68,10 @@ const fillers = [
 
 const largeHeadersShare = 0.1
 
-/** @param offset  must differ for each transfer, since it identifies the order at the service */
+/**
+ * @param offset  must differ for each transfer, since it identifies the transfer's instructions (`Order`) at
+ *   the service
+ */
 export function drawTransfer(random: Random, route: MixedRoute, pace: Pace, offset: number): DrawnTransfer {
   const isGet = route.takesGet && pace.client !== 'upload' && pace.service !== 'request' && flip(random)
   const requestBytes = isGet ? 0 : drawBytes(random, route)

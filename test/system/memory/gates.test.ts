@@ -4,10 +4,10 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { requireMemoryLimits } from '../../support/node/memory-limit.ts'
 import type { Launch } from '../../support/node/node-process.ts'
 import { describeSize, isLimited, loadShare, programUnderTest, sizes } from './limited-node.ts'
+import { atOnce, MemoryScenario, overloadOutcome, withConcurrency } from './memory-scenario.ts'
 import { orderOf, textOf } from './payload.ts'
 import type { Services } from './services.ts'
 import { transfer } from './transfer.ts'
-import { atOnce, beyondRoom, inTurns, Trial } from './trial.ts'
 
 /** A log record contains the request's headers. */
 const padding = Object.fromEntries([1, 2, 3].map((i) => [`x-padding-${i}`, textOf(i, 7000).toString()]))
@@ -20,7 +20,7 @@ for (const size of sizes)
     const suiteReleases = new AsyncDisposableStack()
     let releases: AsyncDisposableStack
     let program: Launch
-    let trial: Trial
+    let trial: MemoryScenario
 
     before(async function () {
       requireMemoryLimits(this)
@@ -28,7 +28,7 @@ for (const size of sizes)
     })
     beforeEach(async () => {
       releases = new AsyncDisposableStack()
-      trial = await Trial.start(program, size, releases)
+      trial = await MemoryScenario.start(program, size, releases)
     })
     afterEach(() => releases?.disposeAsync())
     after(() => suiteReleases.disposeAsync())
@@ -42,12 +42,12 @@ for (const size of sizes)
       ))
 
     // With their buffers in the kernel, about 450 of them fit into 256 MB, or 270 without a database. Without
-    // one, 1000 is also just about what fits into 512 MB.
+    // a database, 1000 is also just about what fits into 512 MB.
     const pausedShare = isSmall ? (size.isDbless ? 1 / 5 : 1 / 3) : 4 / 5
     it('survives 1000 TLS clients that pause in a download of 1 MB', () =>
       trial.expectServed(
         () => trial.pauseDownloads(1000),
-        isSmall || size.isDbless ? beyondRoom : undefined,
+        isSmall || size.isDbless ? overloadOutcome : undefined,
         pausedShare,
       ))
 
@@ -68,7 +68,7 @@ for (const size of sizes)
       const requests = (1.2 * size.limitMb * 2 ** 20) / recordBytes
       const order = orderOf({ responseBytes: 100 })
       await trial.expectServed(() =>
-        inTurns(requests, 16, (i) =>
+        withConcurrency(requests, 16, (i) =>
           transfer(clients, { protocol: 'keep-alive', path: `/logged-${i % 50}/`, order, headers: padding }),
         ),
       )
@@ -82,7 +82,7 @@ for (const size of sizes)
       trial.expectServed(() => trial.holdEventStreams(streams)))
   })
 
-/** Each route has a queue of its own for http-log. Every fifth also has the other loggers and tracers. */
+/** Each route has its own http-log queue. Every fifth also has the other loggers and tracers. */
 function loggersOf(route: number, { url, deadPorts }: Services): JsonObject[] {
   const endpoint = `${route % 2 ? url : `http://127.0.0.1:${deadPorts.http}`}/logs/${route}`
   const dead = { host: '127.0.0.1', port: deadPorts.tcp }

@@ -1,4 +1,4 @@
-// Requests that make a node start the process of a job.
+// Requests that make a node start a child process for an admin job.
 import type { LimitedNode } from './limited-node.ts'
 
 const tags = Array.from({ length: 200 }, (_, i) => `t${i}`)

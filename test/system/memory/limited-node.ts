@@ -115,7 +115,7 @@ export class LimitedNode {
     return this.group.kills > 0
   }
 
-  /** Returns the highest sample of each kind. They need not be of the same moment. */
+  /** Returns the highest sample of each kind. The samples may be from different moments. */
   async peak(): Promise<string> {
     const kinds = Object.entries(await this.#peakUse()).map(
       ([kind, bytes]) => `${kind} ${Math.round(bytes / 2 ** 20)}`,
@@ -128,7 +128,7 @@ export class LimitedNode {
     return (await once(this.#sampler, 'message'))[0]
   }
 
-  /** Adds a service with one route, which both have the name of the path. */
+  /** Adds a service with one route, both named after the path. */
   async addRoute(name: string, url: string, fields: JsonObject = {}): Promise<void> {
     await this.add('/services', { name, url })
     await this.add(`/services/${name}/routes`, { name, paths: [`/${name}/`], ...fields })

@@ -3,12 +3,12 @@ import { gatewayPlugins } from '../../../src/plugins/shipped/plugins.ts'
 import { readSources, withoutComments } from '../../support/sources.ts'
 import { mixOf } from './mix.ts'
 
-/** The ways in which a plugin gets hold of a body or queues records, itself or through the kit. */
+/** The ways in which a plugin buffers a body or queues records, itself or through the kit. */
 const holdsMemory =
   /\.(read|readIncoming|set|pipe|change|replace)Body\(|\b(holdBodyOf|bodyLimit)\b|\/kit\/(ai\/|validation\/|logging\/(\w+-sender|record-queue\.ts))/
 
-describe('the mix of the load generator', () => {
-  it('has each shipped plugin that touches a body or queues records', () => {
+describe('the route mix of the memory load generator', () => {
+  it('includes each shipped plugin that touches a body or queues records', () => {
     const holders = readSources('src/plugins/shipped')
       .filter(({ text }) => holdsMemory.test(withoutComments(text)))
       .map(({ path }) => path.split('/')[3])

@@ -27,7 +27,7 @@ export interface MixedRoute {
   readonly bytesMax?: number
   /** The response contains the request's payload. */
   readonly echoes?: true
-  /** Default: the order in a prompt. */
+  /** Default: the transfer's instructions (`Order`), wrapped in an AI prompt. */
   readonly body?: (order: Order) => Buffer[]
   readonly headers?: (body: readonly Buffer[], order: Order) => Record<string, string>
 }
@@ -49,8 +49,8 @@ const host = '127.0.0.1'
 export function mixOf(mocks: Mocks): MixedRoute[] {
   return [
     ...protocols(mocks),
-    ...editors(),
-    ...guards(mocks),
+    ...transformerRoutes(),
+    ...securityRoutes(mocks),
     ...models(mocks),
     ...functions(mocks),
     ...logs(mocks),
@@ -98,7 +98,7 @@ function protocols({ port, grpcUrl }: Mocks): MixedRoute[] {
   ]
 }
 
-function editors(): MixedRoute[] {
+function transformerRoutes(): MixedRoute[] {
   const takesGet = true
   const copyRequest = 'kong.service.request.set_raw_body(assert(kong.request.get_raw_body()) .. " ")'
   const copyResponse =
@@ -120,7 +120,7 @@ function editors(): MixedRoute[] {
 }
 
 /** A request without credentials makes a plugin search the body for them. It then passes as anonymous. */
-function guards({ issuerUrl }: Mocks): MixedRoute[] {
+function securityRoutes({ issuerUrl }: Mocks): MixedRoute[] {
   const anonymous = caller
   return [
     withPlugin('key-auth', { key_in_body: true, anonymous }),
@@ -184,7 +184,7 @@ function models({ port }: Mocks): MixedRoute[] {
 }
 
 function functions({ port }: Mocks): MixedRoute[] {
-  // The plugin joins the first two to the address of the mock.
+  // The plugin joins the first two fields to the address of the mock.
   const azure = { appname: '127', hostdomain: `0.0.1:${port}`, https: false, functionname: 'orders' }
   return [
     withPlugin('aws-lambda', { ...lambdaAt(port), forward_request_body: true }),

@@ -22,7 +22,7 @@ import { tally } from './transfer.ts'
 const firstSeed = Number(process.env.TEST_SEED ?? 1)
 const seeds = Number(process.env.TEST_SEEDS ?? (process.env.TEST_SEED ? 1 : 4))
 
-/** The budget's gauges are required only of this version, and only under a limit. */
+/** The budget's gauges are required only for this version, and only under a limit. */
 const needsGauges = isLimited && !process.env.TEST_RELEASE
 
 /** Longer than the time for which a log queue gathers a batch. */
@@ -42,7 +42,7 @@ const countedGauges = [
 /** Compiled code, caches and half-empty pages remain after the load. */
 const remainderMb: Readonly<Record<number, number>> = { 256: 45, 512: 120 }
 
-describe('a node under more load than fits', () => {
+describe('a node under more load than fits into its memory', () => {
   const suiteReleases = new AsyncDisposableStack()
   let releases: AsyncDisposableStack
   let program: Launch
@@ -125,7 +125,7 @@ async function setUp(
     await node.addRoute(name, url, protocol === 'tcp' ? stream : fields)
     for (const plugin of plugins) await node.add(`/routes/${name}/plugins`, plugin)
   }
-  // A larger window would let the test's process take whole responses for a client that does not read.
+  // A larger window would let the test's process buffer entire responses for a client that does not read.
   const clients = releases.use(new Clients(node.process, { streamPort, buffers, windowBytes: 65_535 }))
   return { node, workers: size.workers, services, clients, routes }
 }

@@ -1,5 +1,6 @@
-// Raises a seeded load in steps, and judges how each transfer ends. Stalled transfers build up to each step's
-// level, while others pass between them. After the last step all peers resume. Jobs run meanwhile.
+// Raises a seeded load in steps, and checks how each transfer ends. Stalled transfers build up to each step's
+// level, while other transfers run between them. After the last step, all peers resume. Admin jobs run
+// meanwhile.
 import { setTimeout } from 'node:timers/promises'
 import type { Random } from '../../../src/base/random.ts'
 import { memoryWaitMs } from '../../../src/proxy/http/body-account.ts'
@@ -30,30 +31,30 @@ export interface Stage {
   readonly routes: readonly MixedRoute[]
 }
 
-/** About 100 MB, which a node in 256 MB can hold. */
+/** This many transfers take about 100 MB, which a node in 256 MB can hold. */
 const fittingTransfers = 1200
-/** Multiples of `fittingTransfers`. */
+/** The load levels, as multiples of `fittingTransfers`. */
 const levels = [0.25, 1, 2, 4, 7, 10]
 const stepMs = 3000
 const tickMs = 100
-/** So many stalled transfers begin between two probes. They take about a second of CPU time. */
+/** This many stalled transfers begin between two probes. They take about a second of CPU time. */
 const stalledPerTurn = 100
-/** A node that does not respond cannot hold up the load for longer than this in each turn. */
+/** A node that does not respond cannot hold up the load for longer than this in each round. */
 const turnMsMax = 3000
-/** Each has a connection of its own, so that they are likely to reach every worker. */
+/** Each probe has its own connection, so that they are likely to reach every worker. */
 const probesPerTurn = 3
-/** So many stalled transfers begin for each passing one. */
+/** This many stalled transfers begin for each passing one. */
 const stalledPerPassing = 4
 
 /** Once the first stalls have ended, the load only replaces them. A slow machine stops at a lower level. */
 const riseMsMax = stallMsMax + 10_000
 
-/** The services in the file of a job. The last size fits only into an idle node. */
+/** The number of services in the file of a job. The last size fits only into an idle node. */
 const jobSizes = [400, 2000, 6000]
 const jobPauseMs = 4000
 
 /**
- * A rejection is quick within this time for each worker, since workers and load compete for the cores. The
+ * A rejection counts as quick within this time per worker, since workers and load compete for the cores. The
  * pauses of its own peers do not count. Timeouts take 60 s.
  */
 const rejectionMsPerWorker = 10_000
@@ -63,14 +64,14 @@ const uploadBytesPerMs = 200
 const drainMsMax = 50_000
 
 export class MixedLoad {
-  /** Transfers that ended in a way that is not allowed, by that way. */
+  /** Transfers that ended in a way that is not allowed, grouped by outcome. */
   readonly faults = new Map<Outcome, string[]>()
   readonly #stage: Stage
   readonly #random: Random
   readonly #jobRandom: Random
   readonly #probeClients: Clients
   readonly #open = new Map<DrawnTransfer, Promise<void>>()
-  /** The allowed ends, by the level at which their transfers began. */
+  /** The allowed outcomes, by the level at which their transfers began. */
   readonly #ends = new Map<number, string[]>()
   readonly #jobEnds: string[] = []
   #inFlight: readonly DrawnTransfer[] = []
@@ -205,7 +206,7 @@ export class MixedLoad {
     const ended = transfer(clients, { ...plan, pause }).then((outcome) => {
       this.#open.delete(plan)
       const end = this.#allowedEnd(plan, outcome)
-      // A connection that is closed during a stall was not refused promptly.
+      // A connection that is closed during a stall was not rejected promptly.
       const waitedMs = Math.round(
         end === 'refused' ? performance.now() - startMs : this.#waitedMs(plan, startMs),
       )
@@ -218,12 +219,13 @@ export class MixedLoad {
 
   /**
    * A connection may be refused only before its request has reached a service. A transfer may be cut only if
-   * one of its peers has stalled, or if Lua's `body_filter` finds no room, since that runs after the head.
+   * one of its peers has stalled, or if Lua's `body_filter` runs out of memory, since that runs after the
+   * head.
    */
   #allowedEnd({ order, pace, route }: DrawnTransfer, outcome: Outcome): string | undefined {
     if (outcome === 'complete' || outcome === 'aborted') return outcome
     if (/^(413|503) \S/.test(outcome)) return outcome.slice(0, 3)
-    // AI plugins take a prompt that is nested too deeply for malformed, and an echo cannot write it.
+    // AI plugins treat a prompt that is nested too deeply as malformed, and an echo cannot write it.
     const tooDeep = route.startsWith('ai-') ? '400' : route === 'request-termination' && '500'
     if (order.fillerBytes > 0 && order.shape === 'deep' && outcome.slice(0, 3) === tooDeep) return tooDeep
     const isBroken = outcome.startsWith(noResponse) || outcome.startsWith('cut short')
@@ -234,7 +236,7 @@ export class MixedLoad {
     return isBroken && isStalled ? 'cut' : undefined
   }
 
-  /** Only a rejection for lack of room has to be quick. */
+  /** Only a rejection for lack of memory has to be quick. */
   #patienceMs({ order }: DrawnTransfer, end: string, outcome: Outcome): number {
     if (end !== '503' && end !== 'refused') return Number.POSITIVE_INFINITY
     // A plugin may need the whole body first. Until the budget is full, that body may also wait for memory.

@@ -1,4 +1,5 @@
-// Bodies that take many times their size to parse must not kill a node, and ordinary ones must still pass.
+// Bodies whose parsing takes many times their size in memory must not kill a node, and ordinary ones must
+// still pass.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createServer as createHttp2Server } from 'node:http2'
@@ -19,7 +20,7 @@ import { Services } from './services.ts'
 import { tally } from './transfer.ts'
 
 const bodyBytes = 8_000_000
-/** In the smaller size, many costly bodies are just small enough to be admitted. */
+/** At the smaller body size, many costly bodies are just small enough to be admitted. */
 const costlySizes = [bodyBytes, 2_400_000]
 /** Lua decodes at most 500,000 values, or 5 MB of records. Encoding that many again barely fits in 256 MB. */
 const luaRecordsBytes = 4_000_000
@@ -119,7 +120,10 @@ for (const size of sizes)
 
     const call = (route: string, body: Body) => post(`${node.process.proxy}/${route}/call`, body)
 
-    /** Each outcome is a status. A 500 is Lua's own limit, or a body that is too deep to be written. */
+    /**
+     * Each outcome is a status. A 500 is Lua's own limit, or a body that is nested too deeply to be
+     * serialized.
+     */
     async function expectSurvived(outcomes: readonly string[]): Promise<void> {
       await bystander.stop()
       console.log(`      ${await node.peak()}; ${bystander.summary}; ${JSON.stringify(tally(outcomes))}`)
@@ -164,7 +168,7 @@ for (const size of sizes)
       expect(failures).to.deep.equal([])
     })
 
-    it('survive costly bodies that arrive at once', async () => {
+    it('survive memory-intensive bodies that arrive at once', async () => {
       const { emptyObjects, nestedArrays, records } = jsonBodies
       const bodies = [
         emptyObjects(bodyBytes),
@@ -185,7 +189,7 @@ for (const size of sizes)
     it('survive forms and multipart bodies with many fields', async () =>
       expectSurvived(await sendEach(formBodies, formRoutes, call)))
 
-    it('survive costly responses in JSON and Protocol Buffers', async () => {
+    it('survive memory-intensive responses in JSON and Protocol Buffers', async () => {
       const respondWith = (route: string, bytes: Buffer) => {
         response = bytes
         return call(route, small)
@@ -196,7 +200,7 @@ for (const size of sizes)
       await expectSurvived([...ofJson, ...(await sendEach(protobufMessages, ['grpc-gateway'], respondWith))])
     })
 
-    it('survive costly bodies for both Admin APIs', async () => {
+    it('survive memory-intensive bodies for both Admin APIs', async () => {
       const { admin, gatewayAdmin } = node.process
       const urls = [`${gatewayAdmin}/consumers`, `${gatewayAdmin}/config/plan`, `${admin}/consumers`]
       await expectSurvived(await sendEach({ ...jsonBodies, ...formBodies }, urls, post))

@@ -1,5 +1,6 @@
 // Bodies that can be checked as they stream, even after a plugin has rewritten the JSON around them. A
-// payload is `<order|text>`. The order tells the service what to do, and which part of a long text to expect.
+// payload has the form `<order|text>`. An order is a set of instructions for the test service: how to
+// respond, and which part of a long text to expect.
 import { createHash } from 'node:crypto'
 
 export interface Order {
@@ -9,7 +10,10 @@ export interface Order {
   readonly responseBytes: number
   /** True if the response has a `Content-Length`. */
   readonly hasLength: boolean
-  /** The service pauses for `pauseMs` in the request, before the response, in it, or between its pieces. */
+  /**
+   * The service pauses for `pauseMs` during the request, before the response, during the response, or between
+   * its pieces.
+   */
   readonly pause: 'none' | 'request' | 'head' | 'response' | 'drip'
   readonly pauseMs: number
   /** JSON bodies and forms get this many bytes of tiny values, which cost a parser the most memory. */

@@ -1,4 +1,5 @@
-// A thread that keeps the highest use of a control group, since the test's own thread is busiest at the peak.
+// A thread that records the peak memory usage of a control group, since the test's own thread is busiest at
+// the peak.
 import { parentPort, workerData } from 'node:worker_threads'
 import { type GroupUse, useOf } from '../../support/node/memory-limit.ts'
 

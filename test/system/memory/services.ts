@@ -23,7 +23,7 @@ import {
 } from './payload.ts'
 
 const usage = '"usage":{"prompt_tokens":1,"completion_tokens":1}'
-/** Both pass for the response of a model, too. */
+/** Both templates are also valid responses of an AI model. */
 const completion = `{"choices":[{"index":0,"message":{"role":"assistant","content":"$"}}],${usage}}`
 const events = `data: {"choices":[{"index":0,"delta":{"content":"$"}}],${usage}}\n\ndata: [DONE]\n\n`
 
@@ -35,7 +35,7 @@ const slowReceiverMs = 2000
 export class Services {
   /** Open responses of `/events`. */
   readonly eventStreams = new Set<ServerResponse>()
-  /** Offsets of the orders that have arrived. */
+  /** Offsets of the orders (instructions for the service, see payload.ts) that have arrived. */
   readonly seen = new Set<number>()
   /** Nothing listens on these ports until `reviveReceivers`. */
   readonly deadPorts: Readonly<Record<'http' | 'tcp', number>>
@@ -155,7 +155,7 @@ export class Services {
     await this.#respond(response, pieces, order)
   }
 
-  /** Plays the model of an AI transformer, which returns the payload that it gets. */
+  /** Acts as the model of an AI transformer, which returns the payload that it gets. */
   async #repeat(request: Readable, response: ServerResponse, side: Side): Promise<void> {
     const order = await this.#receive(request, side)
     if (!order) return rejectDamaged(response)

@@ -1,4 +1,5 @@
-// Sends one request with its order, checks the response, and reports how it ended.
+// Sends one request with its order (instructions for the service, see payload.ts), checks the response, and
+// reports how it ended.
 import type { IncomingHttpHeaders } from 'node:http'
 import { pipeline, type Readable } from 'node:stream'
 import { createBrotliDecompress, createGunzip, createZstdDecompress } from 'node:zlib'
@@ -14,15 +15,17 @@ export interface Transfer {
   readonly body?: readonly Buffer[]
   /** Leaves out the request's `Content-Length`. */
   readonly isChunked?: boolean
-  /** Before the last piece of the request, or after the first of the response. */
+  /**
+   * Where the client stops: before the last piece of the request, or after the first piece of the response.
+   */
   readonly stop?: 'upload' | 'download' | undefined
-  /** At its stop, the client waits for this. Without it, the client aborts there. */
+  /** At `stop`, the client waits for this. If it is undefined, the client aborts there. */
   readonly pause?: (() => Promise<unknown>) | undefined
   /** The client waits for this after each chunk of the response. */
   readonly afterChunk?: (bytes: number) => Promise<unknown>
 }
 
-/** `complete`, `aborted`, a status with its message, or else what went wrong. */
+/** `complete`, `aborted`, a status with its message, or else a description of the failure. */
 export type Outcome = string
 
 export const noResponse = 'no response'

@@ -11,10 +11,10 @@ import { eventually } from '../../support/wait.ts'
 import { Bystander } from './bystander.ts'
 import { type CostlyCall, costlyCalls, costlyDocument } from './costly-api.ts'
 import { describeSize, LimitedNode, programUnderTest, sizes } from './limited-node.ts'
+import { LoopIterationRecorder } from './loop-iteration-recorder.ts'
 import { post } from './post.ts'
 import { Services } from './services.ts'
 import { tally } from './transfer.ts'
-import { TurnRecorder } from './turn-recorder.ts'
 
 const turnMsMax = 500
 
@@ -31,7 +31,7 @@ for (const size of sizes.filter(({ limitMb }) => limitMb === 256))
     let releases: AsyncDisposableStack
     let program: Launch
     let node: LimitedNode
-    let turns: TurnRecorder
+    let turns: LoopIterationRecorder
     let calls: Record<string, CostlyCall>
     let documents: Record<string, string>
 
@@ -44,7 +44,7 @@ for (const size of sizes.filter(({ limitMb }) => limitMb === 256))
     })
     beforeEach(async () => {
       releases = new AsyncDisposableStack()
-      turns = await TurnRecorder.make(releases)
+      turns = await LoopIterationRecorder.make(releases)
       const service = createServer({ keepAliveTimeout: 0 }, (request, response) =>
         request.resume().on('end', () => response.end()),
       )
@@ -59,21 +59,25 @@ for (const size of sizes.filter(({ limitMb }) => limitMb === 256))
     const send = ({ operation, body }: CostlyCall) =>
       post(`${node.process.proxy}/api/${operation}`, { type: 'application/json', bytes: Buffer.from(body) })
 
-    /** Prints the figures of the step that has just ended, and returns the worker's longest turn. */
+    /**
+     * Prints the figures of the step that has just ended, and returns the worker's longest event loop
+     * iteration.
+     */
     async function endStep(step: string): Promise<number> {
       expect(node.isKilled, `killed by ${step}`).to.equal(false)
-      // A turn is recorded in the next one, which has passed once the worker has responded to two requests.
+      // An iteration is recorded in the next one, which has passed once the worker has responded to two
+      // requests.
       for (let count = 0; count < 2; count++) await node.process.call('/none')
       const { workerMs, agentMs } = await turns.take()
       console.log(`      ${step}: worker ${workerMs} ms, agent ${agentMs} ms; ${await node.peak()}`)
       return workerMs
     }
 
-    /** Returns the worker's longest turn. */
+    /** Returns the worker's longest event loop iteration. */
     async function sendAlone(step: string, call: CostlyCall): Promise<number> {
       const outcome = await send(call)
       const turnMs = await endStep(`${step} (${outcome})`)
-      // Beside such a document, the node may lack the room for the widest bodies.
+      // With such a document loaded, the node may lack the memory for the widest bodies.
       const mayLackRoom = call.body.length > 256 * 1024
       expect(outcome, step).to.be.oneOf([String(call.status), ...(mayLackRoom ? ['503'] : [])])
       return turnMs
@@ -86,7 +90,7 @@ for (const size of sizes.filter(({ limitMb }) => limitMb === 256))
       expect(turnMs, `the longest turn for ${step}`).to.be.below(turnMsMax)
     }
 
-    /** One turn can hold several of these requests, so its length is only printed. */
+    /** One event loop iteration can handle several of these requests, so its length is only printed. */
     async function sendAtOnce(step: string, crowd: readonly CostlyCall[]): Promise<void> {
       const outcomes = await Promise.all(crowd.map(send))
       await endStep(`${step} ${JSON.stringify(tally(outcomes))}`)
@@ -104,7 +108,7 @@ for (const size of sizes.filter(({ limitMb }) => limitMb === 256))
     }
 
     for (const format of Object.keys(formats))
-      it(`survives costly bodies, an edit and a restart with ${format}`, async () => {
+      it(`survives expensive bodies, an edit and a restart with ${format}`, async () => {
         const crowd = Object.values(calls)
         const api_spec = documents[format] as string
         const bystander = await Bystander.start(node, (await Services.start(releases)).url, ['keep-alive'])

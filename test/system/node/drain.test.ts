@@ -1,4 +1,4 @@
-// A node between `quit` and its end. The delay is an hour, so that only the test ends it.
+// A node between `quit` and its exit. The drain delay is an hour, so that only the test ends it.
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -40,7 +40,7 @@ describe('a node that drains', () => {
     return { outcome, finish: () => response.end('finished') }
   }
 
-  it('is not ready, serves, takes changes, and finishes its requests after a second signal', async () => {
+  it('reports not ready, but keeps serving and applying changes, and finishes its requests after a second signal', async () => {
     await beginDrain()
     expect((await node.ask('GET', '/ready')).status).to.equal(503)
     expect((await node.ask('GET', '/health')).status).to.equal(200)
@@ -62,7 +62,7 @@ describe('a node that drains', () => {
     expect(await node.ended()).to.equal(0)
   })
 
-  it('cuts the delay and its requests at a stop', async () => {
+  it('cuts the drain delay short and aborts its requests on a stop', async () => {
     await beginDrain()
     const { outcome } = await openRequest()
     node.signal('SIGINT')
@@ -70,7 +70,7 @@ describe('a node that drains', () => {
     expect(await outcome).to.equal('cut')
   })
 
-  it('gets its whole delay from a quit with a shorter time limit', async () => {
+  it('keeps its full drain delay even if quit has a shorter time limit', async () => {
     await node.configure({ proxy: { drain_delay: '1s' } })
     node.signal('SIGHUP')
     await node.logged(/"msg":"reloaded"/)

@@ -1,5 +1,5 @@
-// Workers that a plugin holds up for good are named, ended and replaced, while the others serve; a main
-// thread that breaks leaves in order.
+// A worker that a plugin blocks forever is reported, terminated and replaced, while the other workers keep
+// serving. After an error in the main thread, the node leaves the cluster cleanly.
 import { execFileSync } from 'node:child_process'
 import { open, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { NodeProcess } from '../../support/node/node-process.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
 import { eventually } from '../../support/wait.ts'
 
-/** A plugin that does to its thread what the request asks for. */
+/** A plugin that blocks or crashes its thread, as the request specifies. */
 const holding = `
   import { execFileSync } from 'node:child_process'
   import { definePlugin } from 'troop'
@@ -40,7 +40,7 @@ describe('node with a plugin that blocks or crashes it', () => {
   let group: NodeGroup
   let node: NodeProcess
   let api: string
-  /** Where its output was when the test began. */
+  /** The length of the node's output when the test began. */
   let from: number
 
   before(async () => {
@@ -115,7 +115,7 @@ describe('node with a plugin that blocks or crashes it', () => {
     })
   })
 
-  it('names a plugin that blocks after an await by its stack', async () => {
+  it('uses the stack trace to identify a plugin that blocks after an await', async () => {
     expect(await hold('later')).to.equal('cut')
     await node.logged(/a worker was replaced/, from)
     const { stack, plugin, last } = line('a worker hangs and is replaced')
@@ -129,10 +129,10 @@ describe('node with a plugin that blocks or crashes it', () => {
     expect(line('a worker hangs and is replaced')).to.include({ plugin: 'holding', busy: false })
   })
 
-  it('serves requests by its other workers meanwhile', async () => {
+  it('serves requests with its other workers while one is blocked', async () => {
     const held = hold('turn')
     const open = Array.from({ length: 30 }, () => node.call('/a', { headers: { connection: 'close' } }))
-    // The system hands some of them to the worker that hangs: these are cut with it.
+    // The kernel assigns some connections to the blocked worker, and those are closed with it.
     const outcomes = await Promise.allSettled(open)
     expect(outcomes.filter(({ status }) => status === 'fulfilled').length).to.be.greaterThan(0)
     expect(await held).to.equal('cut')
@@ -142,10 +142,10 @@ describe('node with a plugin that blocks or crashes it', () => {
 
   it('blames no plugin after the whole process was paused', async () => {
     node.signal('SIGSTOP')
-    // What is tested is that time passes.
+    // The passing of real time is the behaviour under test.
     await new Promise((resolve) => setTimeout(resolve, 1500))
     node.signal('SIGCONT')
-    // The watchdog looks several times meanwhile.
+    // The watchdog checks several times meanwhile.
     expect(await hold('wait500')).to.include({ status: 200 })
     expect(node.output.slice(from)).not.to.match(/hangs|blocked for long/)
   })
@@ -157,7 +157,8 @@ describe('node with a plugin that blocks or crashes it', () => {
     const port = Number(new URL(node.proxy).port)
     const get = (path: string, more = '') => `GET ${path} HTTP/1.1\r\nHost: test\r\n${more}\r\n`
     const held = `x-do: call\r\nx-file: ${release.path}\r\n`
-    // The second is read together with the first: nothing comes between them but what the worker looks up.
+    // The worker reads the second request together with the first, so only its lookup can notice the change
+    // between them.
     const answers = exchange(port, `${get('/a', held)}${get('/b', 'Connection: close\r\n')}`)
     const finish = await release.held
     expect((await node.ask('DELETE', '/apis/b')).headers.get('x-troop-applied')).to.equal('1/1')
@@ -205,12 +206,13 @@ describe('node with a plugin that blocks or crashes it', () => {
   })
 
   /**
-   * A call that returns when it is told to: it reads a pipe. `held` resolves when it does, with what ends it.
+   * A system call that blocks until the test releases it, by reading a pipe. `held` resolves once the call
+   * blocks, with the function that releases it.
    */
   function callOf(name: string) {
     const path = join(node.dir, name)
     execFileSync('mkfifo', [path])
-    // To open one end waits for the other.
+    // Opening one end of the pipe blocks until the other end is opened.
     const held = open(path, 'w').then((pipe) => () => pipe.close())
     return { path, held }
   }

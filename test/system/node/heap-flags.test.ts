@@ -20,7 +20,7 @@ describe('the main thread of a node', () => {
   })
   after(() => group?.remove())
 
-  it('gets small semi-spaces in the foreground, under the same process id and with the same exit code', async () => {
+  it('gets small V8 semi-spaces in the foreground, under the same process id and with the same exit code', async () => {
     const node = await NodeProcess.prepare(group.database)
     group.nodes.push(node)
     const asKong = {
@@ -38,7 +38,7 @@ describe('the main thread of a node', () => {
     }
   })
 
-  it('gets them in the background, also after a restart', async () => {
+  it('gets small V8 semi-spaces in the background, also after a restart', async () => {
     await using releases = new AsyncDisposableStack()
     const line = releases.adopt(await CommandLine.on(group.database), (made) => made.remove())
     for (const command of ['start', 'restart']) {
@@ -47,12 +47,12 @@ describe('the main thread of a node', () => {
     }
   })
 
-  it("keeps the user's own size", async () => {
+  it('keeps a semi-space size that the user has set', async () => {
     const node = await group.start({}, { env: { NODE_OPTIONS: '--max-semi-space-size=32' } })
     expect(await flagsOf(node.pid)).to.deep.equal([])
   })
 
-  it('keeps a descriptor that it has inherited', async () => {
+  it('keeps an inherited file descriptor when it re-executes itself', async () => {
     const node = await group.start(
       {},
       { through: ['bash', '-c', 'exec "$0" "$1" start --foreground -c /dev/fd/3 3< <(cat "$5")'] },

@@ -1,4 +1,4 @@
-// Nodes and commands that take over a database of Kong. integration/features/kong-import.test.ts has the rows
+// Nodes and commands that take over a Kong database. integration/features/kong-import.test.ts has the rows
 // and the conditions.
 
 import { execFile } from 'node:child_process'
@@ -21,7 +21,7 @@ import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { until } from '../../support/wait.ts'
 
-describe("the import of Kong's tables by processes @slow", () => {
+describe("the import of Kong's tables by real nodes and commands @slow", () => {
   let resources: AsyncDisposableStack
   let kong: TestDatabase
 
@@ -125,7 +125,7 @@ describe("the import of Kong's tables by processes @slow", () => {
     await expectLogins(node, 0)
   })
 
-  it('is healthy but not ready after a refusal, until a start imports the corrected tables', async () => {
+  it('is healthy but not ready after a rejected import, until a start imports the corrected tables', async () => {
     await kong.query(`update plugins set name = 'own' where name = 'cors'`)
     const node = await prepareNode()
     await node.launch()
@@ -143,7 +143,7 @@ describe("the import of Kong's tables by processes @slow", () => {
     await expectLogins(node, 0)
   })
 
-  it('imports again after a return to Kong, and warns of a Kong that goes on writing', async () => {
+  it('imports again after a rollback to Kong, and warns if Kong keeps writing', async () => {
     const node = await prepareNode()
     await node.launch()
     await stop(node)
@@ -159,11 +159,11 @@ describe("the import of Kong's tables by processes @slow", () => {
     expect(await troop(node, 'status')).to.include('import-kong --replace')
   })
 
-  it('serves an import of 0.4.0 beside that version, and replaces it only on request', async function () {
+  it('serves an import made by 0.4.0 alongside that version, and replaces it only on request', async function () {
     const release = resources.adopt(await checkOutRelease(this, releases['0.4.0']), (made) => made.remove())
     const [older, node] = [await prepareNode(), await prepareNode()]
     older.how = { checkout: release.dir }
-    // That version refuses an import with plugins that it lacks.
+    // That version rejects an import with plugins that it lacks.
     await kong.query("delete from plugins where name ~ '^(ai|aws|azure)-'")
     await older.launch()
     const exported = (await older.askGateway('GET', '/config?format=deck')).body.config

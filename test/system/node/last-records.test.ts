@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 
-describe('the last records of a node', () => {
+describe('the log records that are still queued when a node stops', () => {
   let group: NodeGroup
   let node: NodeProcess
 
@@ -22,7 +22,7 @@ describe('the last records of a node', () => {
   beforeEach(() => group.revive())
   after(() => group?.remove())
 
-  it('are counted if their receiver outlasts the stop', async () => {
+  it('are counted as dropped if their receiver is slower than the shutdown', async () => {
     for (const _ of [1, 2]) await node.call('/?seconds=50')
     node.signal('SIGINT')
     await node.logged(/"dropped":2.*log records dropped/)

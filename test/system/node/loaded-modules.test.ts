@@ -53,7 +53,7 @@ describe('a plain start', () => {
     await rm(dir, { recursive: true })
   })
 
-  it('loads nothing in the agent that only some users need', async () => {
+  it('loads no optional module in the main thread', async () => {
     const urls = await readFile(join(dir, 'agent'), 'utf8')
     expect(urls).to.include('node_modules/kysely/')
     expect(onFirstUse.filter((part) => urls.includes(part))).to.deep.equal([])
@@ -82,7 +82,7 @@ describe('a plain start', () => {
     }
   })
 
-  it('loads no package but quick-lru in the other threads, and none of the code of the agent', async () => {
+  it("loads no package but quick-lru in the other threads, and none of the main thread's code", async () => {
     const urls = await readFile(join(dir, 'threads'), 'utf8')
     expect([...new Set(urls.match(/(?<=node_modules\/)[^/]+/g))]).to.deep.equal(['quick-lru'])
     expect(urls).to.not.include('src/plugins/servers/server-')

@@ -1,4 +1,4 @@
-// A changed log level while workers die, the node reloads and Postgres is away.
+// A changed log level while workers die, the node reloads and Postgres is unreachable.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -60,7 +60,7 @@ describe('a changed log level', () => {
     expect(body.message).to.equal('log level: debug')
   })
 
-  it('holds in a replaced worker, and ends there', async () => {
+  it('applies in a replacement worker, and can be reverted there', async () => {
     await node.call('/fragile').catch(() => undefined)
     await node.logged(/a worker was replaced/)
     expect(await logsDetails()).to.equal(true)
@@ -68,20 +68,20 @@ describe('a changed log level', () => {
     expect(await logsDetails()).to.equal(false)
   })
 
-  it('outlasts a reload that leaves the setting', async () => {
+  it('survives a reload that does not change the setting', async () => {
     node.signal('SIGHUP')
     await node.logged(/reloaded/)
     expect(await logsDetails()).to.equal(true)
   })
 
-  it('does not delay a stop, and ends with it', async () => {
+  it('does not delay a stop, and does not survive it', async () => {
     node.signal('SIGQUIT')
     expect(await node.ended()).to.equal(0)
     await node.launch()
     expect(await logsDetails()).to.equal(false)
   })
 
-  it('can be changed again while Postgres is away', async () => {
+  it('can be changed again while Postgres is unreachable', async () => {
     await server.stop()
     const { status, headers } = await ask('PUT', '/debug/cluster/log-level/error')
     expect([status, headers.get('x-troop-applied')]).to.deep.equal([200, '1/1'])

@@ -1,4 +1,4 @@
-// GET /metrics of real nodes: what is shown is what happened.
+// GET /metrics of real nodes: the metrics match the actual events.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -10,7 +10,7 @@ import { NodeProcess } from '../../support/node/node-process.ts'
 import { ask, begin, exchange } from '../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-/** A plugin that ends its thread when a request says so. */
+/** A plugin that terminates its thread when a request asks for that. */
 const fragile = `
   import { definePlugin } from 'troop'
   export const plugin = definePlugin({
@@ -36,10 +36,10 @@ describe('/metrics', () => {
       expect((await node.ask('GET', '/cluster?status=alive')).body.total).to.equal(count),
     )
 
-  /** What each of these counts, no other one of them touches. */
+  /** These tests share a node, since each checks metrics that the others do not affect. */
   describe('of a node', () => {
     let node: NodeProcess
-    /** Between it and the datastore. */
+    /** The TCP proxy between the node and the datastore. */
     let wire: TcpProxy
 
     before(async () => {
@@ -99,7 +99,7 @@ describe('/metrics', () => {
       expect(third.misses).to.deep.equal([2 * (first.misses[0] as number), 2 * (first.misses[1] as number)])
     })
 
-    it('counts refused peers', async () => {
+    it('counts rejected peers', async () => {
       const port = Number(/cluster_listen\.+[\d.]+:(\d+)$/m.exec(node.output)?.[1])
       const refused = async () =>
         (await scrape(node))
@@ -110,10 +110,10 @@ describe('/metrics', () => {
       await until(async () => (await refused()) === 1)
     })
 
-    // The last one: it leaves the node without its datastore.
+    // This test runs last, since it leaves the node without its datastore.
     it('responds while the datastore is unreachable, and reports that', async () => {
       const reachable = async () => (await scrape(node)).value('troop_datastore_reachable')
-      // On a busy machine one look in a while comes too late.
+      // On a busy machine a poll is occasionally too late.
       await until(async () => (await reachable()) === 1)
       wire.isolate()
       await until(async () => (await reachable()) === 0)
@@ -127,7 +127,7 @@ describe('/metrics', () => {
     })
     afterEach(() => group.remove())
 
-    it('shows the bodies that a worker holds, and those without room in its budget @slow', async () => {
+    it('shows the bodies that a worker holds, and those that do not fit into its memory budget @slow', async () => {
       const node = await group.start({ workers: 1, proxy: { body_budget: 0, body_disk_budget: 0 } })
       const add = (path: string, fields: Record<string, string>) =>
         fetch(`${node.gatewayAdmin}${path}`, { method: 'POST', body: new URLSearchParams(fields) })
@@ -252,7 +252,7 @@ describe('/metrics', () => {
       const written = await addApi(one, 'a')
       expect(written.headers.get('x-troop-applied')).to.equal('2/2')
       const [writer, other] = [await scrape(one), await scrape(two)]
-      // By whichever way was the first.
+      // The change counts for whichever delivery path was first.
       const applied = (metrics: Exposition) =>
         metrics.samples('troop_propagation_seconds_count').reduce((sum, { value }) => sum + value, 0)
       expect([writer, other].map(applied)).to.deep.equal(before.map((metrics) => applied(metrics) + 1))
@@ -274,7 +274,7 @@ describe('/metrics', () => {
       expect((await scrape(one)).value('troop_cluster_accusations_total')).to.be.greaterThan(0)
     })
 
-    it('disturbs no traffic, and lets no counter fall, even if a worker dies', async () => {
+    it('disturbs no traffic, and lets no counter decrease, even if a worker dies', async () => {
       const node = await group.start({ workers: 2 })
       await mkdir(join(node.dir, 'plugins'))
       await writeFile(join(node.dir, 'plugins', 'fragile.mjs'), fragile)
@@ -291,7 +291,7 @@ describe('/metrics', () => {
       let answered = 0
       const traffic = Array.from({ length: 8 }, async (_, i) => {
         while (!ending) {
-          // Those on the thread that dies are cut with it.
+          // Requests on the dying thread are aborted with it.
           const status = await node.call(i % 2 === 0 ? '/a' : '/r').then(
             (answer) => answer.status,
             () => undefined,

@@ -1,5 +1,5 @@
-// Several nodes on one datastore: they register, prove their caches anew when one joins, and take their
-// leave.
+// Several nodes on one datastore: they register, revalidate their caches when a node joins, and leave the
+// cluster.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { Upstream } from '../../../src/testing/upstream.ts'
@@ -13,7 +13,7 @@ describe('nodes with a common datastore', () => {
   let group: NodeGroup
   let database: TestDatabase
   let upstream: Upstream
-  /** Is there all the time; others join it, and leave when the test is over. */
+  /** This node runs throughout. Other nodes join it, and leave at the end of each test. */
   let node: NodeProcess
 
   before(async () => {
@@ -31,7 +31,7 @@ describe('nodes with a common datastore', () => {
   })
 
   const join = (settings: JsonObject = {}) => group.start(settings)
-  /** Of all that have not left. */
+  /** Returns the rows of all nodes that have not left. */
   const rows = () =>
     database.query(
       `select name, status, life::int from nodes where status <> 'left' order by created_at, life`,
@@ -40,7 +40,7 @@ describe('nodes with a common datastore', () => {
   const shown = async (node: NodeProcess, key: string) =>
     (await node.ask('GET', `/cache/${key}`)).status === 200
 
-  /** Has a node cache the table of APIs and one API's plugins; resolves with their keys. */
+  /** Makes a node cache the table of APIs and one API's plugins. Resolves with their cache keys. */
   const warm = async (node: NodeProcess, name: string) => {
     await node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: upstream.url })
     const plugin = await node.ask('POST', `/apis/${name}/plugins`, { name: 'key-auth' })
@@ -69,7 +69,7 @@ describe('nodes with a common datastore', () => {
     const second = await join()
     for (const key of keys) await until(async () => !(await shown(node, key)))
     for (const key of keys) expect(await shown(second, key), key).to.equal(false)
-    // What was purged is read again, and right.
+    // The purged entries are read again, with correct values.
     for (const each of [node, second]) expect((await each.call('/proven')).status).to.equal(401)
     for (const key of keys) expect(await shown(node, key), key).to.equal(true)
   })
@@ -79,7 +79,7 @@ describe('nodes with a common datastore', () => {
     const [, key = ''] = await warm(keeper, 'kept')
     const last = await join()
     await last.ask('POST', '/apis', { name: 'last', request_path: '/last', upstream_url: upstream.url })
-    // Applied in order: once the keeper knows of this, it knows of the join.
+    // Events are applied in order: once the long-running node has this change, it also has the join.
     await eventually(async () => expect((await keeper.call('/last')).status).to.equal(200))
     expect(await shown(keeper, key)).to.equal(true)
   })
@@ -103,7 +103,7 @@ describe('nodes with a common datastore', () => {
     expect(after[0].life).to.be.greaterThan(before.life)
   })
 
-  it('registers a running node again after it was forced out', async () => {
+  it('registers a running node again after it was force-removed', async () => {
     const { length } = node.output
     const [before] = await rows()
     await database.query(`update nodes set status = 'left'`)
@@ -124,7 +124,7 @@ describe('nodes with a common datastore', () => {
   it('gives a node another name if its own is in use', async () => {
     const { length } = node.output
     const [{ name }] = await rows()
-    // As a node on a copy of the working directory registers.
+    // Registers as a node with a copy of the working directory would.
     await database.query(`update nodes set status = 'alive', life = null where name = $1`, [name])
     await node.logged(/it has registered anew/, length)
     const after = await rows()

@@ -1,4 +1,4 @@
-// Two containers on one volume, with the embedded Postgres. The cases continue each other.
+// Two containers on one volume, with the embedded Postgres. The cases build on each other.
 import { chmod, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -21,8 +21,8 @@ describe('two containers on one volume', () => {
   before(async function () {
     requireNamespaces(this)
     requireProgram(this, 'curl')
-    // Not `serverPlace`: its cleanup signals the pid in postmaster.pid, which names another process outside
-    // the container.
+    // Not `serverPlace`: its cleanup signals the pid in postmaster.pid, which identifies another process
+    // outside the container.
     volume = await mkdtemp(join(tmpdir(), 'troop-volume-'))
     await chmod(volume, 0o755)
     first = await startContainer('first')
@@ -36,26 +36,26 @@ describe('two containers on one volume', () => {
     if (volume) await rm(volume, { recursive: true })
   })
 
-  it('refuses a one-off command that would start a second Postgres', async () => {
+  it('reject a one-off command that would start a second Postgres', async () => {
     const exported = join(volume, 'export.yml')
-    expectRefusal(
+    expectRejection(
       await second.exec(process.execPath, kongProgram, 'config', 'db_export', exported),
       /Postgres/,
     )
     await write(first)
   })
 
-  it("refuses a command that sees the server's processes but cannot reach its port", async () => {
+  it("reject a command that sees the server's processes but cannot reach its port", async () => {
     const command = [process.execPath, troopProgram, 'migrations', 'up']
-    expectRefusal(await first.execIn(['--pid', '--mount'], 'unshare', '--net', ...command), /Postgres/)
+    expectRejection(await first.execIn(['--pid', '--mount'], 'unshare', '--net', ...command), /Postgres/)
   })
 
-  it('refuses to start, stop or show the node, and leaves its files alone', async () => {
+  it("refuse to start, stop or show the other container's node, and leave its files alone", async () => {
     const readFiles = () =>
       Promise.all(['troop.lock', 'troop.pid', 'control.json'].map((name) => readFile(join(volume, name))))
     const before = await readFiles()
     for (const command of ['start', 'stop', 'restart'])
-      expectRefusal(await troop(second, command), /a node is running/)
+      expectRejection(await troop(second, command), /a node is running/)
     const status = await troop(second, 'status', '--json')
     expect(status.code).to.equal(1)
     expect(status.output).to.include('"state": "elsewhere"')
@@ -63,31 +63,34 @@ describe('two containers on one volume', () => {
     await write(first)
   })
 
-  it('refuses a server of 0.3.0, which has no lock, while it writes', async () => {
+  it('do not start while a 0.3.0 server, which has no lock, is writing to the volume', async () => {
     const commandLine = join(volume, 'postgres/data/postmaster.opts')
     const marked = await readFile(commandLine, 'utf8')
     await writeFile(commandLine, marked.replace('troop.has_lock', 'other'))
     await expectRefusalWithoutLock().finally(() => writeFile(commandLine, marked))
   })
 
-  it('refuses a server whose lock file someone has deleted, while it writes', expectRefusalWithoutLock)
+  it(
+    'do not start while a server whose lock file was deleted is writing to the volume',
+    expectRefusalWithoutLock,
+  )
 
-  it('refuses a node while Postgres outlives the killed node that started it', async () => {
+  it('do not start a node while Postgres outlives the killed node that started it', async () => {
     const pid = (await readFile(join(volume, 'troop.pid'), 'utf8')).trim()
     expectSuccess(await first.exec('sh', '-c', `kill -9 ${pid} && flock ${join(volume, 'troop.lock')} true`))
-    expectRefusal(await troop(second, 'start'), /Postgres/)
+    expectRejection(await troop(second, 'start'), /Postgres/)
   })
 
-  it('starts the second after a kill of the first, and then refuses the first', async () => {
+  it('can start the second after the first is killed, and the first then refuses to start', async () => {
     await first.kill()
     expectSuccess(await troop(second, 'start'))
     await write(second)
     first = await startContainer('first')
-    expectRefusal(await troop(first, 'migrations', 'up'), /Postgres/, 'second')
+    expectRejection(await troop(first, 'migrations', 'up'), /Postgres/, 'second')
     await write(second)
   })
 
-  it('has every confirmed write after a stop and a start in the other container', async () => {
+  it('keep every confirmed write after a stop and a start in the other container', async () => {
     expectSuccess(await troop(second, 'stop'))
     expectSuccess(await troop(first, 'start'))
     const { data } = JSON.parse((await curl(first, `${consumers}?size=1000`)).output)
@@ -133,7 +136,7 @@ function expectSuccess({ code, output }: CommandResult): void {
   expect(code, output).to.equal(0)
 }
 
-function expectRefusal({ code, output }: CommandResult, subject: RegExp, holder = 'first'): void {
+function expectRejection({ code, output }: CommandResult, subject: RegExp, holder = 'first'): void {
   expect(output, output).to.match(subject).and.include(`another container, with the host name ${holder}`)
   expect(output).to.include('docker exec')
   expect(code).to.equal(1)

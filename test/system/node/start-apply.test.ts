@@ -1,4 +1,4 @@
-// `troop start --apply`: nodes that get their gateway from a file.
+// `troop start --apply`: nodes that get their configuration from a file.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -36,7 +36,7 @@ describe('nodes with a configuration file', () => {
       `select distinct first from events where body like '%start --apply%' order by first`,
     )
 
-  it('serve it from the first request on, wherever the command is typed', async () => {
+  it('serve it from the first request on, whatever the current directory of the command', async () => {
     await writeFile(path, fileOf('a', 'b'))
     const started = await line.troop('start', '--apply', path)
     expect(started.code, started.stdout + started.stderr).to.equal(0)
@@ -59,7 +59,7 @@ describe('nodes with a configuration file', () => {
     await line.troop('stop')
   })
 
-  it('are refused with a faulty one, with all errors', async () => {
+  it('do not start with an invalid file, and report all its errors', async () => {
     await writeFile(path, fileOf('a').replace('routes:', 'rutes: 1\n  conect_timeout: 1\n  routes:'))
     const { code, stdout } = await line.troop('start', '--apply', path)
     expect(code).to.equal(1)
@@ -70,7 +70,7 @@ describe('nodes with a configuration file', () => {
     expect(missing.stdout).to.match(/\[ERR\] .*kong.yaml does not exist\n\s+did you mean .*kong.yml\?\n/)
   })
 
-  it('follow its changes, and keep what others made', async () => {
+  it('follow its changes, and keep entities that were created in other ways', async () => {
     await writeFile(path, fileOf('a', 'b'))
     node = await group.start({ apply: [path] })
     await node.askGateway('POST', '/services', { name: 'by-hand', url: group.upstream.url })
@@ -91,7 +91,7 @@ describe('nodes with a configuration file', () => {
     await node.logged(/kong.yml:4: service b, host.*did you mean shop.pool.*files may have mistakes/, from)
   })
 
-  it('write it once if several start at once, and say which one counts if theirs differ', async () => {
+  it('apply it only once if several start together, and log whose file wins if their files differ', async () => {
     const other = join(line.dir, 'other.yml')
     await writeFile(other, fileOf('b', 'd'))
     const before = (await written()).length
@@ -100,7 +100,7 @@ describe('nodes with a configuration file', () => {
     expect(await written()).to.have.length(before + 1)
     expect(await statuses(first, 'b', 'c', 'd')).to.deep.equal([200, 404, 200])
     await node.logged(/another node has applied other files/)
-    // Its own counts again once it has changed.
+    // The first node's file wins again once it has changed.
     const from = first.output.length
     await writeFile(path, fileOf('e'))
     await first.logged(/another node has applied other files/, from)

@@ -1,4 +1,4 @@
-// `status_listen` through the life of one node: it waits for Postgres, serves, and drains.
+// `status_listen` through the lifecycle of one node: it waits for Postgres, serves, and drains.
 import { type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
@@ -27,7 +27,7 @@ describe('status_listen', () => {
     await database?.drop()
   })
 
-  /** Asks as a probe does: by the name of a service, and without a token. */
+  /** Sends a request as a probe does: with a service name as the host, and without a token. */
   async function ask(path: string, method = 'GET'): Promise<{ status: number | undefined; body: string }> {
     const [, address] = /status_listen\.+(\S+)/.exec(node.output) ?? []
     const sent = request(`http://${address}${path}`, {
@@ -42,7 +42,7 @@ describe('status_listen', () => {
   const statuses = (paths = ['/health', '/ready', '/status/ready', '/status', '/metrics']) =>
     Promise.all(paths.map(async (path) => (await ask(path)).status))
 
-  it('answers probes and has nothing else, while the node waits for Postgres, serves and drains', async () => {
+  it('responds to probes and exposes no Admin API, while the node waits for Postgres, serves and drains', async () => {
     wire.onRequest = (_data, connection) => connection.cut()
     const started = node.launch()
     await node.logged(/Waiting for Postgres/)

@@ -1,4 +1,4 @@
-// The setting strict_start beside the local copy. cli.test.ts has the starts without a copy.
+// The setting strict_start together with the local copy. cli.test.ts has the starts without a copy.
 
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -20,7 +20,7 @@ describe('a strict start without Postgres', () => {
     await server?.remove()
   })
 
-  it('reads the copy, fails for a plugin that it names, and leaves the copy usable', async () => {
+  it('reads the local copy, fails if it uses a missing plugin, and leaves the copy usable', async () => {
     server = await testServer()
     const database = await server.database()
     await database.query(`insert into gateway_plugins (name, protocols) values ('gone', '["http"]')`)

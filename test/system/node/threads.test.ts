@@ -1,4 +1,4 @@
-// Workers, reloads and the end of a node, seen from its clients.
+// Workers, reloads and the shutdown of a node, seen from its clients.
 import { mkdir, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import { connect } from 'node:net'
@@ -9,7 +9,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
-/** A plugin that marks requests, and ends its thread when a request says so. */
+/** A plugin that marks requests, and terminates its thread when a request asks for that. */
 const fragile = (mark: string) => `
   import { definePlugin } from 'troop'
   export const plugin = definePlugin({
@@ -29,7 +29,7 @@ describe('node', () => {
   let group: NodeGroup
   let upstream: Upstream
   let node: NodeProcess
-  /** Where its output was when the test began. */
+  /** The length of the node's output when the test began. */
   let from: number
 
   before(async () => {
@@ -48,7 +48,7 @@ describe('node', () => {
   })
   after(() => group?.remove())
 
-  /** Some tests end it, and some leave it with other plugins or a configuration that is wrong. */
+  /** Some tests stop the node, and some leave it with other plugins or an invalid configuration. */
   beforeEach(async () => {
     upstream.answer = undefined
     await usePlugins('fragile')
@@ -73,8 +73,8 @@ describe('node', () => {
     await node.logged(/a worker was replaced/, from)
     for (const { release } of slow) release()
     const outcomes = await Promise.all(slow.map(({ outcome }) => outcome))
-    // The kernel spread them over two workers; those on the one that died are lost with it, the others are
-    // whole.
+    // The kernel has spread the requests over two workers. Those on the dead worker are lost, and the others
+    // complete.
     expect(outcomes.filter((outcome) => outcome === 'whole').length).to.be.greaterThan(0)
     upstream.answer = undefined
     for (let i = 0; i < 20; i++) {
@@ -114,13 +114,13 @@ describe('node', () => {
     expect(calls).to.be.greaterThan(10)
   })
 
-  it('refuses a reload with an invalid configuration, and continues', async () => {
+  it('rejects a reload with an invalid configuration, and continues', async () => {
     await reload(['fragile', 'absent'], /reload refused/)
     expect(node.output.slice(from)).to.match(/not installed on the system: \.\/plugins\/absent\.mjs/)
     expect((await node.call('/a')).status).to.equal(200)
   })
 
-  it('starts a replacement worker with the configuration in force, after a refused reload', async () => {
+  it('starts a replacement worker with the configuration in effect, after a rejected reload', async () => {
     await reload(['fragile', 'absent'], /reload refused/)
     await node.call('/fragile', { headers: { 'x-die': '1' } }).catch(() => undefined)
     await node.logged(/a worker was replaced/, from)
@@ -128,7 +128,7 @@ describe('node', () => {
     expect(node.output.slice(from)).not.to.match(/could not be replaced/)
   })
 
-  it('serves the same after it was killed and started again', async () => {
+  it('serves the same configuration after it was killed and started again', async () => {
     node.signal('SIGKILL')
     await node.ended()
     await node.launch()
@@ -166,7 +166,7 @@ describe('node', () => {
   })
 })
 
-/** A request whose upstream answers half and then waits for `release`. */
+/** A request whose upstream sends half of the response and then waits for `release`. */
 function heldRequest(upstream: Upstream, url: string) {
   const reached = Promise.withResolvers<void>()
   const released = Promise.withResolvers<void>()

@@ -1,5 +1,4 @@
-// Groups on real nodes: what is written through one counts at another from the moment at which the
-// write returns.
+// ACL groups on real nodes: a write through one node takes effect on another as soon as the write returns.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { NodeGroup } from '../../support/node/node-group.ts'
@@ -25,7 +24,7 @@ describe('acl group changed on one node', () => {
     await guardedApi('open', { blacklist: ['banned'] })
   })
 
-  /** A write through the first node, which all nodes have when it returns. */
+  /** Writes through the first node, and expects that all nodes have the write when it returns. */
   async function written(method: string, path: string, body?: JsonObject): Promise<TestResponse> {
     const answer = await one.ask(method, path, body)
     expect(answer.status, answer.text).to.be.within(200, 204)
@@ -39,7 +38,10 @@ describe('acl group changed on one node', () => {
     await written('POST', `/apis/${name}/plugins`, { name: 'acl', config })
   }
 
-  /** What the second node answers; on connections of their own, so that both of its workers are asked. */
+  /**
+   * Returns the responses of the second node. Each request uses a new connection, so that both workers take
+   * part.
+   */
   async function statuses(path: string, headers: Record<string, string> = {}): Promise<number[]> {
     const init = { headers: { connection: 'close', ...headers } }
     const calls = await Promise.all(Array.from({ length: 4 }, () => two.call(path, init)))
@@ -52,8 +54,7 @@ describe('acl group changed on one node', () => {
   const idOf = async (name: string) => (await one.ask('GET', `/consumers/${name}`)).body.id as string
 
   /**
-   * In order; each begins where the one before it ended, with what it changes in the caches of the second
-   * node.
+   * The steps build on each other. Each has a write, and the status at the second node before and after it.
    */
   const steps: [what: string, path: string, before: number, write: () => Promise<unknown>, after: number][] =
     [
@@ -105,7 +106,7 @@ describe('acl group changed on one node', () => {
       expect(await statuses(path)).to.deep.equal([before])
       await write()
       expect(await statuses(path)).to.deep.equal([after])
-      // The list that was cached is the new one: the change has cost nobody a read.
+      // The cached list was updated in place, so the change has caused no datastore read.
       const cached = (await two.ask('GET', `/cache/acls:${await idOf('bob')}`)).body
       if (path.endsWith('bob')) expect(cached).to.have.deep.members(await rowsOf(bobs))
     })

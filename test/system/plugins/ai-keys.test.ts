@@ -1,4 +1,4 @@
-// Searches all that a real node reports for the keys of providers.
+// Searches all output of a real node for the API keys of AI providers.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { adminClientOf, filesOf } from '../../support/admin/users.ts'
@@ -6,7 +6,7 @@ import { testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { failsWith, MockProvider } from '../../support/plugins/mock-provider.ts'
 
-describe('the keys of providers', () => {
+describe('the API keys of AI providers', () => {
   it('are in no response, plan, explanation, history, metric or log of a node', async () => {
     await using releases = new AsyncDisposableStack()
     const provider = releases.adopt(await new MockProvider().start(), (made) => made.stop())

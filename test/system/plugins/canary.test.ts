@@ -110,7 +110,7 @@ describe('canary on three nodes @slow', () => {
   }
   const byKey = { hash: 'header', hash_header: 'apikey' }
 
-  it('chooses by the groups of acl', async () => {
+  it("selects the canary's callers by their ACL groups", async () => {
     await route('groups', { name: 'key-auth' }, canary({ hash: 'allow', groups: ['beta'] }))
     expect(await canaryCallers('groups', 20)).deep.equal([0])
     await route('groups', { name: 'key-auth' }, canary({ hash: 'deny', groups: ['beta'] }))
@@ -119,14 +119,14 @@ describe('canary on three nodes @slow', () => {
       .and.not.include(0)
   })
 
-  it('counts consumer groups among the groups', async () => {
+  it('also matches consumer groups against its list of groups', async () => {
     await node().askGateway('POST', '/consumer_groups', { name: 'gold' })
     await node().askGateway('POST', '/consumer_groups/gold/consumers', { consumer: 'user3' })
     await route('plans', { name: 'key-auth' }, canary({ hash: 'allow', groups: ['beta', 'gold'] }))
     expect(await canaryCallers('plans', 20)).deep.equal([0, 3])
   })
 
-  it('tells callers without a consumer apart by their credentials', async () => {
+  it('distinguishes callers without a consumer by their credentials', async () => {
     const access = ['kong.client.authenticate(nil, { id = kong.request.get_header("apikey") })']
     await route('users', { name: 'pre-function', config: { access } }, canary({ percentage: 50 }))
     const half = await canaryCallers('users', 40)
@@ -153,7 +153,7 @@ describe('canary on three nodes @slow', () => {
     expect(data.find(({ name }: JsonObject) => name === 'pool')).deep.include({ failing: [], unhealthy: [] })
   })
 
-  it('grows with time, and warns of a start that is long past', async () => {
+  it('increases its share over time, and warns of a start time that is long past', async () => {
     const duration = 1_000_000
     await route('timed', canary({ ...byKey, duration }))
     expect(await canaryCallers('timed', 20)).length(0)
@@ -166,7 +166,7 @@ describe('canary on three nodes @slow', () => {
     expect(await canaryCallers('timed', 20)).length(20)
   })
 
-  it('keeps the variants apart in proxy-cache, and counts only their own responses', async () => {
+  it('keeps the variants apart in proxy-cache, and counts each response for its own variant', async () => {
     const cache = { name: 'proxy-cache', config: { strategy: 'memory' } }
     const id = await route('cached', cache, canary({ percentage: 50, canary_by_header_name: 'wish' }))
     for (const i of [0, 0, 1, 1]) {
@@ -181,7 +181,7 @@ describe('canary on three nodes @slow', () => {
     ).equal(1)
   })
 
-  it('changes Host and path as troop explain foretells', async () => {
+  it('changes Host and path as troop explain predicts', async () => {
     await route('told', canary({ percentage: 100, upstream_uri: '/v2' }))
     const url = `127.0.0.1:${canaryPort()}/v2?a=1`
     expect((await node().call('/told/x?a=1')).headers.get('x-url')).equal(url)
@@ -196,7 +196,7 @@ describe('canary on three nodes @slow', () => {
       .and.match(/to the canary: bucket \d+ of 1000 by address/)
   })
 
-  it("sends the canary's name in TLS, and reuses the connection", async () => {
+  it("sends the canary's name as the TLS server name, and reuses the connection", async () => {
     const server = https.createServer({ cert: certificate, key: certificateKey }, ({ socket }, response) =>
       response.end(`${(socket as TLSSocket).servername} ${socket.remotePort}`),
     )
@@ -232,7 +232,7 @@ describe('canary on three nodes @slow', () => {
     expect((await node().call('/spare')).headers.get('x-url')).equal(`127.0.0.1:${canaryPort()}/`)
   })
 
-  it('spares a request whose canary was removed while it waited for another plugin', async () => {
+  it('sends a request to the original service if the canary was removed while it waited for another plugin', async () => {
     await route(
       'late',
       { name: 'forward-auth', config: { uri: group.upstream.url } },
@@ -252,7 +252,7 @@ describe('canary on three nodes @slow', () => {
     expect(marks).deep.equal(['also', 'only', undefined])
   })
 
-  it('takes the step from testers to a share as an advance, and the way back as a retreat', async () => {
+  it('treats a change from test groups to a percentage as advancing the canary, and the reverse as a retreat', async () => {
     await route('steps', canary({ hash: 'allow', groups: ['a'] }))
     const steps: [JsonObject, string?][] = [
       [{ percentage: 2 }, 'only'],
@@ -267,7 +267,10 @@ describe('canary on three nodes @slow', () => {
     }
   })
 
-  /** Adds a canary to a route with a healthy past. The variants in `broken` fail once it is saved. */
+  /**
+   * Adds a canary to a route with a history of successful requests. The variants in `broken` fail once it is
+   * saved.
+   */
   async function watch(name: string, percentage: number, time: string, broken: readonly string[]) {
     await route(name)
     await canaryCallers(name, 100)
@@ -287,7 +290,7 @@ describe('canary on three nodes @slow', () => {
     return running
   }
 
-  it('undoes a canary of 2 % that answers 500, which then gets no request', async () => {
+  it('undoes a canary of 2% that returns 500, which then gets no request', async () => {
     const { code, stderr } = await watch('bad', 2, '10m', ['canary'])
     expect(code, stderr).equal(5)
     expect(stderr).match(/the canary of route bad: .* had errors, the original 0 of .*\n.*on 3 of 3 nodes/)
@@ -300,7 +303,7 @@ describe('canary on three nodes @slow', () => {
     expect(await canaryCallers('outage', 100)).not.length(0)
   })
 
-  it('undoes a canary that hangs or was taken out, and finds no fault with long polls', async () => {
+  it('undoes a canary that hangs or has no healthy target, but tolerates long polls', async () => {
     const hanging = new Upstream()
     await hanging.start()
     hanging.answer = () => {}
@@ -342,7 +345,7 @@ describe('canary on three nodes @slow', () => {
     expect(code).equal(5)
   })
 
-  it('gives 1,000 consumers the same variant on all nodes, and moves nobody back at a larger share', async () => {
+  it('gives 1,000 consumers the same variant on all nodes, and moves nobody back to the original when the share grows', async () => {
     await route('sticky', { name: 'key-auth' }, canary({ percentage: 10 }))
     const tenth = await canaryCallers('sticky', 1000)
     expect(tenth.length).within(75, 125)

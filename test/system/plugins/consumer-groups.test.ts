@@ -1,4 +1,5 @@
-// Plans on three real nodes: by a file, by Kong's paths, and taken back.
+// Consumer groups as subscription plans, on three real nodes: changed by a file, by Kong's Admin API paths,
+// and by an undo.
 import { expect } from 'chai'
 import { parse } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -58,7 +59,7 @@ describe('consumer groups on real nodes @slow', () => {
   const expectLimit = async (apikey: string, year: number) =>
     expect(await headerFor(apikey)).to.deep.equal([year, year, year])
 
-  it('moves a consumer to another plan with its count, on all nodes, and undoes that', async () => {
+  it('moves a consumer to another group while keeping its rate limit count, on all nodes, and undoes that', async () => {
     const used = 1000 - Math.min(...(await headerFor('ann', 'ratelimit-remaining')))
     const { position } = await apply(plans('gold'))
     expect(await headerFor('ann', 'ratelimit-remaining')).to.deep.equal([1, 2, 3].map((n) => 5000 - used - n))
@@ -73,7 +74,7 @@ describe('consumer groups on real nodes @slow', () => {
     await expectLimit('ann', 1000)
   })
 
-  it('ends a membership without tags if a file manages its consumer by a tag', async () => {
+  it('removes an untagged membership if a file manages its consumer by a tag', async () => {
     await first.askGateway('POST', '/consumers', { username: 'eve', tags: ['team'] })
     await first.askGateway('POST', '/consumer_groups/gold/consumers', { consumer: 'eve' })
     const consumers = [{ username: 'eve', groups: [{ name: 'free' }] }]
@@ -85,7 +86,7 @@ describe('consumer groups on real nodes @slow', () => {
     await expectLimit('bob', 5000)
   })
 
-  it('exports one form, which changes nothing when it is applied', async () => {
+  it('exports memberships in one canonical form, which changes nothing when it is applied', async () => {
     const exported = parse((await troop('config', 'export')).stdout)
     expect(exported.consumers.map(({ groups }: JsonObject) => groups)).to.deep.equal([
       [{ name: 'free' }],
@@ -95,7 +96,7 @@ describe('consumer groups on real nodes @slow', () => {
     for (const file of [exported, plans('free')]) expect((await apply(file)).changes).to.deep.equal([])
   })
 
-  it('refuses a file that would lose a part, or that names no group', async () => {
+  it('rejects a file with parts that would be ignored, or with an unknown group', async () => {
     const faultOf = async (part: JsonObject) =>
       JSON.stringify((await send({ ...plans('free'), ...part })).errors)
     expect(
@@ -113,7 +114,7 @@ describe('consumer groups on real nodes @slow', () => {
     )
   })
 
-  it("has Kong's paths for members", async () => {
+  it("serves Kong's Admin API paths for group members", async () => {
     const ask = async (status: number, request: string, body?: JsonObject) => {
       const answer = await first.askGateway(...(request.split(' ') as [string, string]), body)
       expect(answer.status, `${request}: ${answer.text}`).to.equal(status)

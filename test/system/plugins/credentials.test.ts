@@ -1,7 +1,6 @@
-// Credentials of all kinds on three real nodes: what is changed about one through any of them counts at all
-// of them, for each of their workers, at the moment at which the write returns. Clients keep asking at
-// each node, most often during a change, and hold every answer against what was true at some moment of the
-// request.
+// Credentials of all kinds on three real nodes: a change through any node takes effect in every worker of
+// every node as soon as the write returns. Clients keep sending requests to each node, most often during a
+// change, and check that each response matches the state at some moment of the request.
 
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -19,14 +18,14 @@ const consumers: readonly Consumer[] = ['bob', 'ann']
 const names = ['first', 'second'] as const
 const secrets = ['one', 'two'] as const
 
-/** What there is of one kind. */
+/** The current credentials and consumers of one kind of credential. */
 interface State {
   readonly credentials: readonly {
     readonly name: string
     readonly secret: string
     readonly of: Consumer
   }[]
-  /** What the consumers are called. */
+  /** The names of the consumers. */
   readonly called: Readonly<Record<Consumer, string>>
 }
 
@@ -37,7 +36,7 @@ const changed = (values: Partial<State['credentials'][number]>): State => ({
   credentials: one.credentials.map((credential) => ({ ...credential, ...values })),
 })
 
-/** Whom a request is let in as, or the status that refuses it. */
+/** Returns the consumer as which a request is admitted, or the status that rejects it. */
 function outcomeIn({ credentials, called }: State, kind: CredentialKind, shown: Shown): string {
   const isMeant = (of: Consumer) => !kind.isShared || of === shown.by
   const found = credentials.find(({ name, of }) => name === shown.name && isMeant(of))
@@ -49,7 +48,8 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
   let group: NodeGroup
   let nodes: readonly NodeProcess[]
   const isSealed = keyring_keys.length > 0
-  // A keyring seals nothing of a group, and the keys of its members are those of key-auth.
+  // ACL groups have no secrets for a keyring to encrypt, and the keys of their members are covered by
+  // key-auth.
   const kinds = credentialKinds.filter(({ plugin }) => !isSealed || plugin !== 'acl')
 
   before(async () => {
@@ -59,12 +59,13 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
     await eventually(async () =>
       expect((await nodes[0]?.ask('GET', '/cluster?status=alive'))?.body.total).equal(3),
     )
-    // One after the other: on a busy machine some of dozens at once would not get a connection in time.
+    // Runs sequentially: on a busy machine, some of dozens of concurrent requests would not get a connection
+    // in time.
     for (const kind of kinds) for (const name of names) await guard(kind, name)
   })
   after(() => group?.remove())
 
-  /** An API or a route of its own. */
+  /** Each kind of credential has its own API or route. */
   async function guard(kind: CredentialKind, name: string): Promise<void> {
     const { plugin, after, config, isForRoutes } = kind
     const subject = subjectOf(kind, name)
@@ -83,7 +84,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
     `${isForRoutes ? 'route-' : ''}${plugin}-${name}`
 
   let writes = 0
-  /** By each node in turn; all of them have it when it returns. */
+  /** Writes through each node in rotation. All nodes must have the write when it returns. */
   const writerFor =
     ({ isForRoutes }: Pick<CredentialKind, 'isForRoutes'>) =>
     async (method: string, path: string, body?: JsonObject): Promise<TestResponse> => {
@@ -94,7 +95,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
       return answer
     }
 
-  /** What a node makes of a request. */
+  /** Returns the outcome of a request at one node. */
   async function outcomeAt(
     node: NodeProcess,
     kind: CredentialKind,
@@ -109,7 +110,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
   for (const kind of kinds) {
     const { plugin, isForRoutes } = kind
     const write = writerFor(kind)
-    /** All that is ever shown. */
+    /** All credentials that clients present in these tests. */
     const showable: readonly Shown[] = names.flatMap((name) =>
       (kind.secret ? secrets : [secrets[0]]).flatMap((secret) =>
         (kind.isShared ? consumers : [consumers[0]]).map((by) => ({ name, secret, by: by as string })),
@@ -119,7 +120,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
     describe(`of ${plugin}${isForRoutes ? ' for routes' : ''}`, () => {
       const truth = new ExpectedState<State>(nothing)
       const people = new Map<Consumer, string>()
-      /** What is in the column that says whose it is. */
+      /** The value of the column that refers to the credential's owner. */
       const owners = new Map<Consumer, string>()
       let id: string
       let clients: Clients
@@ -136,7 +137,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
       after(async () => {
         await clients.stop()
         expect(clients.faults).deep.equal([])
-        // All were asked while something changed, so that they could have been wrong.
+        // Every node got requests during a change, so a stale response would have been possible.
         for (const node of nodes) expect(clients.inChange(node)).greaterThan(0)
       })
 
@@ -177,7 +178,8 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
       const remove = async () => write('DELETE', `${collection('bob')}/${id}`)
 
       /**
-       * Every node, and each worker as far as the system deals connections out, does as is true in `state`.
+       * Expects that every node, and each worker that the kernel assigns a connection to, behaves according
+       * to `state`.
        */
       async function expectTruthOf(state: State, more: Readonly<Record<string, string>> = {}): Promise<void> {
         const apart = { ...more, connection: 'close' }
@@ -196,7 +198,10 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
       }
       const expectTruth = () => expectTruthOf(truth.newest)
 
-      /** No node holds what is not there; what is may be held by workers alone. */
+      /**
+       * Expects that no node caches a deleted credential. Existing ones are not checked, since they may be
+       * cached only in workers.
+       */
       async function expectForgotten(): Promise<void> {
         if (kind.family === undefined) return
         const known = truth.newest.credentials.map(({ name }) => name)
@@ -207,8 +212,8 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
       }
 
       /**
-       * Whatever was true before is cached everywhere, and nothing is asked for between the write and the
-       * nodes.
+       * Makes a change while the previous state is cached everywhere, and checks all nodes directly after the
+       * write.
        */
       async function becomes(next: State, act: () => Promise<unknown>): Promise<void> {
         await change(next, act)
@@ -218,7 +223,8 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
 
       const made = () => becomes(one, () => make('bob'))
 
-      // Each other test begins with a new credential too, and no keyring bears on a request without one.
+      // Each other test begins with a new credential too, and a keyring does not affect requests without a
+      // credential.
       if (!isSealed)
         it('requires a credential, and accepts it as soon as it exists', async () => {
           for (const node of nodes) {
@@ -229,7 +235,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
           await made()
         })
 
-      it('refuses a deleted credential [contract 175, 200, 238, 256, 336]', async () => {
+      it('rejects a deleted credential [contract 175, 200, 238, 256, 336]', async () => {
         await made()
         await becomes(nothing, remove)
       })
@@ -239,14 +245,14 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
         await becomes(changed({ name: 'second' }), () => patch({ [kind.name]: 'second' }))
       })
 
-      it('refuses a credential of a deleted consumer [contract 177, 200, 238, 256]', async () => {
+      it('rejects a credential of a deleted consumer [contract 177, 200, 238, 256]', async () => {
         await made()
         await removeConsumer('bob')
         await expectTruth()
         await expectForgotten()
       })
 
-      // A move is a deletion and a creation, and the new name of a consumer is not sealed.
+      // A move is a deletion and a creation, and the new name of a consumer is not encrypted.
       if (!isSealed)
         it('identifies the new consumer of a moved credential', async () => {
           await made()
@@ -256,7 +262,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
           await becomes(renamed, () => write('PATCH', '/consumers/ann', { username: 'anna' }))
         })
 
-      it('identifies the new consumer of a credential moved with SQL, for requests with its position', async () => {
+      it('identifies the new consumer of a credential moved with SQL, for requests that require the log position of that change', async () => {
         await made()
         const column = kind.collection?.owner ?? (isForRoutes ? 'consumer' : 'consumer_id')
         await change(changed({ of: 'ann' }), async () => {
@@ -268,7 +274,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
       })
 
       if (kind.expires)
-        it('refuses an expired credential', async () => {
+        it('rejects an expired credential', async () => {
           await made()
           const isRefused = async (node: NodeProcess) =>
             (await outcomeAt(node, kind, showable[0] as Shown)) === String(kind.refused)
@@ -290,7 +296,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
 
   for (const kind of credentialKinds.filter(({ plugin }) => plugin === 'basic-auth')) {
     const { entity, isForRoutes, refused } = kind
-    it(`replaces a SHA-1 in ${entity} at the first login, once`, async () => {
+    it(`replaces a SHA-1 hash in ${entity} at the first login, once`, async () => {
       const write = writerFor(kind)
       const [node] = nodes as [NodeProcess]
       const { id } = (await write('POST', '/consumers', { username: 'bob' })).body
@@ -320,13 +326,16 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
   }
 })
 
-/** Two at each node, one of them with a connection for each request, that ask until they are stopped. */
+/**
+ * Two clients for each node, which send requests until they are stopped. One of them opens a new connection
+ * for each request.
+ */
 class Clients {
   readonly #found: string[] = []
   readonly #inChange = new Map<NodeProcess, number>()
   readonly #loops: Promise<void>[]
   #isStopping = false
-  /** Is aborted while the clients hurry. */
+  /** Aborted while the clients send at full speed. */
   #calm = new AbortController()
 
   constructor(nodes: readonly NodeProcess[], ask: Ask) {
@@ -335,17 +344,17 @@ class Clients {
     )
   }
 
-  /** What they were told that was not true; a few of it. */
+  /** The first few wrong responses. */
   get faults(): readonly string[] {
     return this.#found
   }
 
-  /** How often they were answered while something changed. */
+  /** The number of responses during a change. */
   inChange(node: NodeProcess): number {
     return this.#inChange.get(node) ?? 0
   }
 
-  /** Wakes all clients, and lets them ask almost without a pause until `act` has ended. */
+  /** Wakes all clients, and lets them send requests almost without a pause until `act` has ended. */
   async hurryDuring(act: () => Promise<unknown>): Promise<void> {
     this.#calm.abort()
     try {
@@ -372,7 +381,7 @@ class Clients {
   }
 }
 
-/** The `i`th question to a node; with what is wrong with its answer, if something is. */
+/** Sends the `i`th request to a node, and returns a description of the error if the response is wrong. */
 type Ask = (
   node: NodeProcess,
   i: number,
@@ -381,8 +390,8 @@ type Ask = (
 
 const faultsKept = 5
 
-/** Leaves the machine to the nodes: all of it runs on two cores. */
+/** Pauses between requests to leave CPU time to the nodes, since everything runs on two cores. */
 const pauseMs = 3
 
-/** Between two changes, the test itself asks for everything. A wrong password costs a node 40 ms. */
+/** Between two changes, the test itself tries every credential. A wrong password costs a node 40 ms. */
 const calmPauseMs = 1000

@@ -1,5 +1,5 @@
-// A plugin that lies anywhere on the disk, on a real node: it finds Troop, and a reload takes its code anew
-// or not at all.
+// A custom plugin in an arbitrary folder, on a real node: it can import Troop, and a reload loads its new
+// code completely or not at all.
 import { execFile } from 'node:child_process'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -45,7 +45,10 @@ describe('custom plugin in its own folder', () => {
     await writeFile(join(folder, path), text)
   }
 
-  /** What is told upstream, by either worker: each call has a connection of its own. */
+  /**
+   * Returns the values that the upstream receives. Each call uses a new connection, so that both workers take
+   * part.
+   */
   async function told(): Promise<string[]> {
     const calls = Array.from({ length: 12 }, () => node.call('/a', { headers: { connection: 'close' } }))
     return [...new Set((await Promise.all(calls)).map(({ body }) => body?.headers['x-greeting']))]
@@ -89,7 +92,7 @@ describe('custom plugin in its own folder', () => {
     ],
   }
   for (const [name, [code, said]] of Object.entries(faults)) {
-    it(`refuses a plugin that ${name}, and keeps the earlier code in all workers`, async () => {
+    it(`rejects a plugin that ${name}, and keeps the earlier code in all workers`, async () => {
       await write('words/word.ts', code)
       const ran = await reload()
       expect(ran.code).to.equal(1)
@@ -112,7 +115,7 @@ describe('custom plugin in its own folder', () => {
     expect(Object.keys(schema.body.fields)).to.deep.equal(['mark', 'name'])
   })
 
-  it("refuses a reload that changes the lookups of a plugin's entity, with the remedy", async () => {
+  it("rejects a reload that changes the lookups of a plugin's entity, and suggests a remedy", async () => {
     await write('greeting.ts', greeting({ more: stored('consumer_id') }))
     const { code, stdout } = await reload()
     expect(code).to.equal(1)
@@ -121,7 +124,7 @@ describe('custom plugin in its own folder', () => {
   })
 })
 
-describe('custom plugin with credentials for the consumers of routes, beside a node of 0.2.0', () => {
+describe('custom plugin with credentials for the consumers of routes, in a cluster with a 0.2.0 node', () => {
   let release: ReleasedCheckout
   let group: NodeGroup
   let node: NodeProcess
@@ -158,7 +161,7 @@ describe('custom plugin with credentials for the consumers of routes, beside a n
 
   const enter = (badge: string) => node.call('/staff', { headers: { badge, 'x-anonymous-consumer': 'true' } })
 
-  it('identifies the consumer by a badge from the next request on, until the badge changes', async () => {
+  it('identifies the consumer by its credential (a badge) from the next request on, until the badge changes', async () => {
     expect((await enter('b-1')).status).to.equal(401)
     const { id } = await write('POST', '/consumers/bob/badges', { code: 'b-1' })
     expect((await enter('b-1')).body.headers)
@@ -168,7 +171,7 @@ describe('custom plugin with credentials for the consumers of routes, beside a n
     expect([(await enter('b-1')).status, (await enter('b-2')).status]).to.deep.equal([401, 200])
   })
 
-  it('takes badges from a file', async () => {
+  it('loads its credentials (badges) from a configuration file', async () => {
     const text = '_format_version: "3.0"\nconsumers: [{username: ann, badges: [{code: a-1}]}]'
     expect(await write('POST', '/config/apply', { files: [{ name: 'kong.yml', text }] })).to.include({
       create: 2,
@@ -176,7 +179,7 @@ describe('custom plugin with credentials for the consumers of routes, beside a n
     expect((await enter('a-1')).body.headers).to.include({ 'x-consumer-username': 'ann' })
   })
 
-  it('masks the codes in the events of both versions and both Admin APIs', async () => {
+  it('masks its secret codes in the events of both versions and both Admin APIs', async () => {
     for (const { body } of [
       await node.askGateway('GET', '/cluster/events'),
       await node.ask('GET', '/cluster/events'),
@@ -189,18 +192,18 @@ describe('custom plugin with credentials for the consumers of routes, beside a n
     }
   })
 
-  it('deletes the badges of a consumer that the older node deletes, which goes on serving', async () => {
+  it('deletes the credentials (badges) of a consumer that the older node deletes, and that node keeps serving', async () => {
     const { status, headers } = await older.askGateway('DELETE', '/consumers/bob')
     expect([status, headers.get('x-troop-applied')]).to.deep.equal([204, '2/2'])
     expect((await enter('b-2')).status).to.equal(401)
     expect((await node.askGateway('GET', '/badges')).body.data).to.have.length(1)
-    // It lacks the plugin, and lets nobody past it.
+    // The older node lacks the plugin, and rejects all requests that need it.
     expect([(await older.call('/open')).status, (await older.call('/staff')).status]).to.deep.equal([
       200, 500,
     ])
   })
 
-  it('refuses the plugin for APIs, whose Admin API does not have the badges', async () => {
+  it('cannot be configured for Kong 0.8 APIs, whose Admin API does not list its table', async () => {
     const { status, text } = await node.ask('POST', '/plugins', { name: 'badges' })
     expect(status).to.equal(400)
     expect(text).to.include('only works with routes')

@@ -1,5 +1,5 @@
-// Plugins of all APIs on real nodes: a change through one of them is honoured by every worker of the others
-// as soon as the write returns, by whichever lists these hold already.
+// Global plugins on real nodes: a change through one node takes effect in every worker of the others as soon
+// as the write returns, whichever plugin lists they have already cached.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { NodeGroup } from '../../support/node/node-group.ts'
@@ -36,8 +36,8 @@ describe('global plugins', () => {
   }
 
   /**
-   * Statuses of many requests to a node, each over a connection of its own, so that both of its workers have
-   * some.
+   * Returns the statuses of many requests to a node. Each uses a new connection, so that both workers take
+   * part.
    */
   const statuses = async (node: NodeProcess, path: string, key?: string) => {
     const port = Number(new URL(node.proxy).port)

@@ -1,5 +1,5 @@
-// Lua guards on real nodes: a banned user never passes, and `configure` has each write before the next
-// request. TEST_RELEASE chooses the commit of the nodes.
+// Lua security plugins on real nodes: a banned user never passes, and `configure` has each write before the
+// next request. TEST_RELEASE chooses the commit of the nodes.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -16,7 +16,7 @@ import { eventually, until } from '../../support/wait.ts'
 
 const workers = 2
 
-describe('Lua guards on real nodes @slow', () => {
+describe('Lua security plugins on real nodes @slow', () => {
   let release: ReleasedCheckout | undefined
   let how: Launch
 
@@ -102,19 +102,19 @@ describe('Lua guards on real nodes @slow', () => {
       return counts
     }
 
-    it('refuses the banned user from the start', async () => {
+    it('reject the banned user from the start', async () => {
       await stop(node)
       expect(await during(() => node.launch())).to.have.keys('cut', '403')
     })
 
-    it('refuses the banned user across 20 reloads', async () => {
+    it('reject the banned user across 20 reloads', async () => {
       const counts = await during(async () => {
         for (let round = 0; round < 20; round++) await reload(node)
       })
       expect(counts).to.have.keys('403')
     })
 
-    it('refuses the banned user across the crash of a worker', async () => {
+    it('reject the banned user across the crash of a worker', async () => {
       const { cut: _, ...answered } = await during(async () => {
         const from = node.output.length
         await statusOf('/crash', 'ann')
@@ -123,7 +123,7 @@ describe('Lua guards on real nodes @slow', () => {
       expect(answered).to.have.keys('403')
     })
 
-    it("refuses the banned user while another plugin's log receiver hangs", async () => {
+    it("reject the banned user while another plugin's log receiver hangs", async () => {
       const counts = await during(async () => {
         const visit = async () => {
           for (let round = 0; round < 1000; round++) await statusOf('/logger', 'ann')
@@ -135,7 +135,7 @@ describe('Lua guards on real nodes @slow', () => {
     })
   })
 
-  describe('with configure, on a node and a data plane', () => {
+  describe('with a configure handler, on a node and a data plane', () => {
     let planes: Planes
     let control: NodeProcess
     let proxies: NodeProcess[]
@@ -166,7 +166,7 @@ describe('Lua guards on real nodes @slow', () => {
     const add = async (owner: string, key: string): Promise<string> =>
       (await write('POST', `${owner}/plugins`, { name: 'keys', config: { key } })).body.id
 
-    /** Asks until each worker has answered, and expects this list from every request. */
+    /** Sends requests until each worker has responded, and expects this list in every response. */
     async function expectKeys(...keys: string[]): Promise<void> {
       const asking = proxies.map(async (node) => {
         const answered = new Set<unknown>()
@@ -197,7 +197,7 @@ describe('Lua guards on real nodes @slow', () => {
       consumer_groups: { name: 'own' },
     }
     for (const [kind, owner] of Object.entries(owners))
-      it(`has each write of a configuration for one of the ${kind}, and the deletion of its owner`, async () => {
+      it(`pass each write of a configuration for one of the ${kind}, and the deletion of its owner, to the handler`, async () => {
         await write('POST', `/${kind}`, owner)
         const id = await add(`/${kind}/own`, 'a')
         try {
@@ -232,7 +232,7 @@ describe('Lua guards on real nodes @slow', () => {
         await write('DELETE', '/consumers/ann')
       })
 
-      it('has it on a data plane that starts from its local copy', async () => {
+      it('pass that configuration to the handler on a data plane that starts from its local copy', async () => {
         const [, dataPlane] = proxies as [NodeProcess, NodeProcess]
         await dataPlane.logged(/local copy is complete/)
         for (const node of [control, dataPlane]) await stop(node)
@@ -241,14 +241,14 @@ describe('Lua guards on real nodes @slow', () => {
         await dataPlane.logged(/the start from the local copy is completed/)
       })
 
-      it('has its moves to all callers and back', async () => {
+      it('notify the handler when that configuration becomes global, and when it changes back', async () => {
         await write('PATCH', `/plugins/${id}`, { consumer: null, config: { key: 'b' } })
         await expectKeys('b')
         await write('PATCH', `/plugins/${id}`, { consumer: { id: consumer }, config: { key: 'c' } })
         await expectKeys('c')
       })
 
-      it('has an applied file with 1,200 more, and its undo', async () => {
+      it('notify the handler of an applied file with 1,200 more configurations, and of its undo', async () => {
         const keys = Array.from({ length: 1200 }, (_, index) => `k${index}`)
         const consumers = keys.map((key) => ({ username: key, plugins: [{ name: 'keys', config: { key } }] }))
         const text = JSON.stringify({ _format_version: '3.0', consumers })
@@ -259,13 +259,13 @@ describe('Lua guards on real nodes @slow', () => {
         await expectKeys('a')
       })
 
-      it('has the rows of a database that was reset', async () => {
+      it('pass the current rows to the handler after a reset of the event log', async () => {
         const reset = "select append_event('log', 'reset', null, null, 1)"
         await sql(`${withoutEvents(setKey(id, 'b'))}; ${reset}`)
         await expectKeys('b')
       })
 
-      it('has it after a reload that adds configure', async () => {
+      it('pass that configuration to a handler that a reload has added', async () => {
         const [node] = proxies as [NodeProcess]
         await writeLuaPlugin(planes.dir, 'keys', 'function Plugin:access() end')
         await stop(node)
@@ -275,14 +275,14 @@ describe('Lua guards on real nodes @slow', () => {
         await expectKeys('a')
       })
 
-      it('has a change without an event after a purge', async () => {
+      it('notify the handler of a change that had no event, after a cache purge', async () => {
         const [node] = proxies as [NodeProcess]
         await planes.group.database.query(withoutEvents(setKey(id, 'b')))
         expect((await node.askGateway('DELETE', '/cache')).status).to.equal(204)
         await eventually(async () => expect((await node.call('/probe')).text).to.equal('b probe'))
       })
 
-      it('names the plugin in the status while configure fails', async () => {
+      it('report the plugin in the status while configure fails', async () => {
         const [node] = proxies as [NodeProcess]
         const closedRows = async () => (await node.askGateway('GET', '/health')).body.closed_rows
         await write('PATCH', `/plugins/${id}`, { config: { key: 'invalid' } })

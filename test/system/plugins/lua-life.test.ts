@@ -9,7 +9,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { banList, keyList, writeLuaPlugin } from '../../support/plugins/lua-folder.ts'
 
-describe('a node with Lua guards @slow', () => {
+describe('a node with Lua security plugins @slow', () => {
   let group: NodeGroup
   let list: Upstream
   let node: NodeProcess
@@ -32,7 +32,7 @@ describe('a node with Lua guards @slow', () => {
   })
   after(() => Promise.all([group?.remove(), list?.stop()]))
 
-  it('refuses a banned user at the first request after the start and after a reload', async () => {
+  it('rejects a banned user at the first request after the start and after a reload', async () => {
     const statusOfEve = async () => (await node.call('/bot-detection', { headers: { user: 'eve' } })).status
     expect(await statusOfEve()).to.equal(403)
     node.signal('SIGHUP')
@@ -40,7 +40,7 @@ describe('a node with Lua guards @slow', () => {
     expect(await statusOfEve()).to.equal(403)
   })
 
-  it("gives configure a consumer's configuration, also after a reset, until the consumer is deleted", async () => {
+  it("passes a consumer's configuration to the configure handler, even after a reset, until the consumer is deleted", async () => {
     const keys = async () => (await node.call('/keys')).text
     await node.askGateway('POST', '/consumers', { username: 'ann' })
     await node.askGateway('POST', '/consumers/ann/plugins', { name: 'keys', config: { key: 'b' } })
@@ -52,7 +52,7 @@ describe('a node with Lua guards @slow', () => {
     expect(await keys()).to.equal('a')
   })
 
-  it('has troop plugin check report a shipped name without replace:', async () => {
+  it('makes troop plugin check fail for a plugin with a shipped name, unless its path has the prefix replace:', async () => {
     const check = (entry: string) =>
       promisify(execFile)(process.execPath, [troopProgram, 'plugin', 'check', entry]).catch((error) => error)
     const [plain, replacing] = await Promise.all([check(folder), check(`replace:${folder}`)])

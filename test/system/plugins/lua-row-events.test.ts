@@ -1,4 +1,4 @@
-// Lua guards that keep credentials or bans in memory, on a node with two workers.
+// Lua security plugins that keep credentials or bans in memory, on a node with two workers.
 import { expect } from 'chai'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
@@ -33,7 +33,7 @@ const guards = {
     if not row then return kong.response.exit(401) end
     kong.cache:get(cache_key, nil, function() return row end)
   end`,
-  // `?bans=N` and `?seen=N` store so many entries, and the response says whether the first ban is left.
+  // `?bans=N` and `?seen=N` store N entries, and the response shows whether the first ban still exists.
   dictionaries: `function Plugin:access()
     local query, refused = kong.request.get_query(), 0
     for n = 1, tonumber(query.bans or 0) do
@@ -106,7 +106,7 @@ describe('a Lua plugin that keeps credentials @slow', () => {
       expect(restartsSince(from)).to.equal(false)
     })
 
-  it('gets only the operations that it has registered for, with the rows as in Kong', async () => {
+  it('gets events only for the operations that it has registered for, with the rows as in Kong', async () => {
     await node.askGateway('POST', '/consumers', { username: 'bob' })
     await node.askGateway('POST', '/consumers/bob/key-auth', { key: 'bobs' })
     expect(await statusesOf('listener', 'bobs')).to.deep.equal([200])
@@ -118,7 +118,7 @@ describe('a Lua plugin that keeps credentials @slow', () => {
     expect(await statusesOf('listener', 'bobs')).to.deep.equal([401])
   })
 
-  it('ends a session with the key that has started it, also if Lua had kept that row', async () => {
+  it('ends a session when the key that started it is deleted, even if Lua had cached that row', async () => {
     await addUsedKey('listener', 'login')
     const cookie = String((await send('listener', 'key', 'login')).headers['set-cookie']).split(
       ';',
@@ -128,7 +128,7 @@ describe('a Lua plugin that keeps credentials @slow', () => {
     expect((await send('listener', 'Cookie', cookie)).status).to.equal(401)
   })
 
-  it('keeps a ban list in ngx.shared beside a dictionary that overflows', async () => {
+  it('keeps a ban list in ngx.shared while another dictionary overflows', async () => {
     const outcomeOf = async (query: string) => (await node.call(`/dictionaries?${query}`)).body
     expect(await outcomeOf('name=undeclared&bans=1&seen=25000')).to.deep.equal({ refused: false, kept: true })
     expect(await outcomeOf('name=bans&bans=11000&seen=25000')).to.deep.equal({ refused: false, kept: true })
@@ -145,7 +145,7 @@ describe('a Lua plugin that keeps credentials @slow', () => {
     expect(restartsSince(from)).to.equal(false)
   })
 
-  it('restarts if a handler needs more than Troop allows it', async () => {
+  it('restarts its Lua runtime if an event handler exceeds its resource limits', async () => {
     const from = node.output.length
     await addUsedKey('failing', 'poison')
     await node.askGateway('DELETE', '/consumers/ann/key-auth/poison')
@@ -153,7 +153,7 @@ describe('a Lua plugin that keeps credentials @slow', () => {
     await node.logged(/Lua restarts because an event handler could not finish/, from)
   })
 
-  it('restarts after a very large change', async () => {
+  it('restarts its Lua runtime after a very large change', async () => {
     const from = node.output.length
     await group.database.query(`insert into gateway_keyauth_credentials (id, key, consumer)
       select gen_random_uuid(), 'bulk' || n, id from gateway_consumers, generate_series(1, 2500) n

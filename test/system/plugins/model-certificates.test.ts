@@ -10,8 +10,8 @@ import { OpensslIssuer } from '../../support/network/issuing.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 
-describe("a model's self-signed certificate behind a placeholder service @slow", () => {
-  it("is trusted through the node's authorities, or through those of the service", async () => {
+describe("an AI model server's self-signed certificate behind a placeholder service @slow", () => {
+  it("is trusted through the node's CA certificates, or through those of the service", async () => {
     await using resources = new AsyncDisposableStack()
     const issuing = resources.adopt(new OpensslIssuer(), (made) => made.stop())
     const extensions = ['basicConstraints=critical,CA:TRUE', 'subjectAltName=IP:127.0.0.1']

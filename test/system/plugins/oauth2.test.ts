@@ -1,5 +1,5 @@
-// Applications and their tokens on three real nodes: what one node gives out or takes back counts at all of
-// them when it has answered. The applications are those of a client library that others maintain.
+// OAuth applications and tokens on three real nodes: a token that one node issues or revokes takes effect on
+// all nodes as soon as the response is sent. The clients use a third-party OAuth library.
 import { expect } from 'chai'
 import * as oauth from 'oauth4webapi'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -47,7 +47,7 @@ describe('oauth2 on three nodes', () => {
   })
   afterEach(() => write('DELETE', '/consumers/bob'))
 
-  /** By one node; all of them have it when it returns. */
+  /** Writes through one node. All nodes must have the write when it returns. */
   async function write(method: string, path: string, body?: JsonObject, node = one): Promise<TestResponse> {
     const answer = await node.ask(method, path, body)
     expect(answer.status, `${method} ${path} ${answer.text}`).within(200, 204)
@@ -55,7 +55,7 @@ describe('oauth2 on three nodes', () => {
     return answer
   }
 
-  /** By whoever ends TLS before the node. */
+  /** Sends a POST as a proxy would that terminates TLS in front of the node. */
   const post = (node: NodeProcess, endpoint: string, parameters: Readonly<Record<string, string>>) =>
     node.call(`/api/oauth2/${endpoint}`, {
       method: 'POST',
@@ -63,7 +63,9 @@ describe('oauth2 on three nodes', () => {
       headers: { 'x-forwarded-proto': 'https', connection: 'close' },
     })
 
-  /** What the nodes make of a token, each of their workers, as far as the system deals connections out. */
+  /**
+   * Returns the results of a token on all nodes, and in each worker that the kernel assigns a connection to.
+   */
   async function outcomes(token: string, asked = nodes, path = '/api'): Promise<string[]> {
     const headers = { authorization: `Bearer ${token}`, connection: 'close' }
     const calls = asked.flatMap((node) => Array.from({ length: 4 }, () => node.call(path, { headers })))
@@ -98,7 +100,7 @@ describe('oauth2 on three nodes', () => {
       authorization_endpoint: `${node.proxy}/api/oauth2/authorize`,
       token_endpoint: `${node.proxy}/api/oauth2/token`,
     })
-    /** What the browser brings back. */
+    /** Returns the redirect that the browser takes back to the application. */
     const consent = async (node: NodeProcess, parameters: Readonly<Record<string, string>>) => {
       const asked = { ...provider, client_id: names.client_id, response_type: 'code', ...parameters }
       const answer = await post(node, 'authorize', asked)
@@ -146,7 +148,7 @@ describe('oauth2 on three nodes', () => {
       })
     }
 
-    /** A route believes `X-Forwarded-Proto` only from trusted addresses, so its clients use TLS. */
+    /** A route accepts `X-Forwarded-Proto` only from trusted addresses, so its clients use TLS. */
     async function postByTls(url: string, form: { body: URLSearchParams }): Promise<Response> {
       const { port, pathname } = new URL(url)
       const { status, body } = await ask(Number(port), pathname, {
@@ -163,7 +165,7 @@ describe('oauth2 on three nodes', () => {
       return { issuer, token_endpoint: `${issuer}/token` }
     }
 
-    it('gives a public client of a route a token by PKCE, whose row outlasts simultaneous refreshes', async () => {
+    it('gives a public client of a route a token by PKCE, whose row survives concurrent refreshes', async () => {
       const config = {
         provision_key: provider.provision_key,
         enable_authorization_code: true,
@@ -255,7 +257,7 @@ describe('oauth2 on three nodes', () => {
       await eventually(async () =>
         expect((await one.ask('GET', '/oauth2_tokens?size=0')).body.total).equal(1),
       )
-      // It would have come before these if nobody were waited for.
+      // The token response would have arrived before these responses if it did not wait for all nodes.
       for (let i = 0; i < 5; i++) expect((await one.call('/api')).status).equal(401)
       expect(isAnswered).equal(false)
     } finally {
@@ -264,14 +266,14 @@ describe('oauth2 on three nodes', () => {
     expect(await outcomes((await asked).access_token, [three])).deep.equal(['bob'])
   })
 
-  it('accepts a token everywhere at once, also on nodes that were asked for it before', async () => {
+  it('accepts a token everywhere at once, even on nodes that had looked it up before it existed', async () => {
     expect(await outcomes('to-come')).deep.equal(['401'])
     const body = { credential_id: application, expires_in: 0, access_token: 'to-come' }
     await write('POST', '/oauth2_tokens', body, two)
     expect(await outcomes('to-come')).deep.equal(['bob'])
   })
 
-  it('issues tokens for one of several concurrent uses of a code or refresh token', async () => {
+  it('issues tokens for only one of several concurrent uses of a code or refresh token', async () => {
     const everybody = (parameters: Readonly<Record<string, string>>) =>
       Promise.all(
         Array.from({ length: 12 }, (_, i) => post(nodes[i % 3] as NodeProcess, 'token', parameters)),
@@ -300,14 +302,14 @@ describe('oauth2 on three nodes', () => {
     expect((await one.ask('GET', '/oauth2_tokens')).body.total).equal(1)
   })
 
-  /** Written by the first node, asked of the second. */
+  /** Writes go through the first node, and requests through the second. */
   describe('after a change on one node', () => {
     const cached = async (key: string) => (await two.ask('GET', `/cache/${key}`)).status
     const asks = async (client_id = names.client_id) =>
       (await post(two, 'token', { ...byUser, client_id })).status
     const at = () => `/consumers/bob/oauth2/${application}`
 
-    it('refuses a deleted application [contract 333]', async () => {
+    it('rejects a deleted application [contract 333]', async () => {
       expect([await asks(), await cached('oauth2_credentials:app')]).deep.equal([200, 200])
       await write('DELETE', at())
       expect([await cached('oauth2_credentials:app'), await asks()]).deep.equal([404, 400])
@@ -320,7 +322,7 @@ describe('oauth2 on three nodes', () => {
       expect([await asks('renamed'), await asks()]).deep.equal([200, 400])
     })
 
-    it('refuses applications and tokens of a deleted consumer [contract 335]', async () => {
+    it('rejects applications and tokens of a deleted consumer [contract 335]', async () => {
       const { access_token } = await newToken()
       expect([await asks(), await outcomes(access_token)]).deep.equal([200, ['bob']])
       await write('DELETE', '/consumers/bob')
@@ -330,7 +332,7 @@ describe('oauth2 on three nodes', () => {
       await write('POST', '/consumers', { username: 'bob' })
     })
 
-    it('refuses tokens of a deleted application [contract 338]', async () => {
+    it('rejects tokens of a deleted application [contract 338]', async () => {
       const { access_token } = await newToken()
       expect(await outcomes(access_token)).deep.equal(['bob'])
       await write('DELETE', at())

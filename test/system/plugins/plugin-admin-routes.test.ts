@@ -42,7 +42,7 @@ describe('Admin routes and metrics of custom plugins', () => {
     return promisify(execFile)(process.execPath, args, { env }).catch((error) => error)
   }
 
-  it('asks the same plugin on all nodes', async () => {
+  it('let a plugin query its instances on all nodes', async () => {
     const { status, body } = await node.askGateway('GET', '/pulse/memory/heap')
     expect([status, body.unanswered]).deep.equal([200, []])
     expect(Object.values(body.bytes).map((bytes) => Number(bytes) > 1e6)).deep.equal([true, true])
@@ -50,7 +50,7 @@ describe('Admin routes and metrics of custom plugins', () => {
     expect([refused.status, refused.body]).deep.equal([404, { message: 'ask for heap or resident' }])
   })
 
-  it('shows what a plugin has counted in /metrics', async () => {
+  it('show what a plugin has counted in /metrics', async () => {
     await node.askGateway('POST', '/services/s/routes', { name: 'r', paths: ['/r'] })
     await node.askGateway('POST', '/routes/r/plugins', { name: 'pulse' })
     for (const method of ['GET', 'GET', 'DELETE']) await node.call('/r', { method })
@@ -59,19 +59,19 @@ describe('Admin routes and metrics of custom plugins', () => {
     expect(counts).deep.equal([2, 1])
   })
 
-  it('writes rows, and names a node that lacks the plugin', async () => {
+  it('can write rows, and report a node that lacks the plugin', async () => {
     const { status, body, headers } = await node.askGateway('POST', '/notes', { word: 'hello' })
     expect([status, body.word, headers.get('x-troop-applied')]).deep.equal([201, 'hello', '1/2'])
   })
 
-  it('replaces the routes at a reload', async () => {
+  it('are replaced at a reload', async () => {
     await writeNotes('/memos')
     expect((await reload()).stdout).include('Reloaded')
     expect((await node.askGateway('POST', '/notes', { word: 'old' })).status).equal(404)
     expect((await node.askGateway('POST', '/memos', { word: 'new' })).status).equal(201)
   })
 
-  it("refuses a reload that brings one of Troop's paths, and keeps the earlier routes", async () => {
+  it("stay as they are if a reload is rejected for adding one of Troop's own paths", async () => {
     await writeNotes('/services/notes')
     const { code, stdout } = await reload()
     expect(code).equal(1)

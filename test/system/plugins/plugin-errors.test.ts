@@ -1,4 +1,4 @@
-// A node with one worker, and a custom plugin that forgets its errors or takes the worker out.
+// A node with one worker, and a custom plugin that leaves errors unhandled, or crashes or blocks the worker.
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -67,7 +67,7 @@ describe('node with a careless plugin @slow', () => {
     'a background job': () => node.askGateway('POST', '/plugins', { name: 'careless' }),
   }
   for (const [place, provoke] of Object.entries(places))
-    it(`counts the errors that ${place} leaves unhandled, and goes on`, async () => {
+    it(`counts the errors that ${place} leaves unhandled, and keeps serving`, async () => {
       const before = await metric('plugin_unhandled_errors_total')
       await provoke()
       await eventually(async () => expect(await metric('plugin_unhandled_errors_total')).equal(before + 5))
@@ -96,7 +96,7 @@ describe('node with a careless plugin @slow', () => {
     expect([await readiness(), await metric('workers_running')]).deep.equal([200, 1])
   })
 
-  it('is not ready while its only worker is in a loop, and ready again if that continues', async () => {
+  it('is not ready while its only worker is stuck in a loop, and ready again if the worker resumes', async () => {
     await writeFile(join(node.dir, 'held'), '')
     const held = call('turn')
     await eventually(async () => expect(await readiness()).equal(503))

@@ -1,5 +1,5 @@
-// Puts requests to a node whose responses by a real Kong were recorded. The program that recorded them sends
-// them.
+// Compares a node's responses with recorded responses of a real Kong. The program that made the recordings
+// also sends the requests.
 import { readFile, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { freeAddress } from '../../support/network/free-port.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { runProgram } from '../../support/programs/run-program.ts'
 
-/** Sections of the program. */
+/** The sections of the recording program that this test runs. */
 const sections = [
   'key-auth',
   'basic-auth',
@@ -163,15 +163,16 @@ function chosenParts(program: string, folder: string): string {
     return part.match(/^const (?:dir|term) = [^;]*;?$/gm)?.join('\n') ?? ''
   })
   const harness = pathToFileURL(join(folder, 'plugins-harness.mjs')).href
-  // The receiver tells records apart by their path, which has the query of the endpoint with Troop alone.
+  // The receiver tells records apart by their path, which includes the endpoint's query string only with
+  // Troop.
   const text = kept.join('\n').replaceAll(", 'hlog', ", ", 'hlog?q=1', ")
   return `${head.replace('./plugins-harness.mjs', harness)}${text}\nfinish()\n`
 }
 
 /**
- * Ids are numbered through all sections. What diff.mjs leaves out of responses, headers of the connection and
- * names of products, also stands in log records and in what receivers get. Troop's own metrics are left out,
- * as its own headers and its own unset fields are.
+ * Normalizes recorded lines for comparison. Ids are numbered across all sections. Connection headers and
+ * product names, which diff.mjs removes from responses, also appear in log records and in the data that
+ * receivers get. Troop's own metrics, headers and unset fields are removed.
  */
 function comparable(lines: string): string {
   const connection = ['connection', 'transfer-encoding', 'te']
@@ -182,7 +183,7 @@ function comparable(lines: string): string {
     (name === 'user-agent' && String(value).startsWith('lua-resty-http/'))
   const records = lines
     .replace(/<id \d+>/g, '<id>')
-    // The program takes a random decimal id for a hexadecimal one if it happens to have 16 digits.
+    // The program mistakes a random decimal id for a hexadecimal one if it happens to have 16 digits.
     .replace(/(?<="x-datadog-parent-id":"|"x-cloud-trace-context":"\w+\/)<16>/g, '<number>')
     // It has no letter case.
     .replace(/%[\da-f]{2}/g, (code) => code.toUpperCase())

@@ -98,7 +98,7 @@ describe('the plugin server of a node', () => {
     expect(await servingPid()).to.equal(pid)
   })
 
-  it('ends with a node that is killed', async () => {
+  it('exits when its node is killed', async () => {
     const pid = await servingPid()
     node.signal('SIGKILL')
     await until(async () => !(await isRunning(pid)))

@@ -14,7 +14,7 @@ describe('proxy-cache on several nodes', () => {
       method,
       ...(body && { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }),
     })
-  /** Asks each node twice, since its workers share what they store. */
+  /** Sends two requests to each node, since its workers share what they store. */
   const statuses = async (path = '/cached') => {
     const found: (string | null)[] = []
     for (const node of group.nodes)
@@ -22,7 +22,7 @@ describe('proxy-cache on several nodes', () => {
     return found
   }
 
-  it('drops one response, or all, on every node when the request returns', async () => {
+  it('purges one response, or all, on every node when the request returns', async () => {
     await admin(0, 'PUT', '/services/s', { url: group.upstream.url })
     await admin(0, 'POST', '/services/s/routes', { name: 'r', paths: ['/cached'] })
     const { id } = (await (
@@ -50,7 +50,7 @@ describe('proxy-cache on several nodes', () => {
     expect(await statuses()).deep.equal(filled)
   })
 
-  it('drops one URL on every node, with each query, and keeps the others', async () => {
+  it('purges one URL on every node, with any query string, and keeps the others', async () => {
     const purge = (url: string) => admin(1, 'DELETE', `/proxy-cache?url=${encodeURIComponent(url)}`)
     const paths = ['/cached/caf%C3%A9', '/cached/caf%C3%A9?page=2', '/cached/other']
     const firstStatuses = async () =>

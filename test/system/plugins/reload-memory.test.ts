@@ -30,7 +30,7 @@ export default definePlugin({
   },
 })`
 
-/** Each gets a single request, and then comes a reload. */
+/** Each route gets a single request, which is followed by a reload. */
 const rareRoutes = ['first', 'second', 'third']
 
 describe('memory after a reload @slow', () => {

@@ -1,4 +1,4 @@
-// Sessions on three real nodes: one that begins at a node counts at the others at once, and so does its end.
+// Sessions on three real nodes: a login or logout at one node takes effect on the others immediately.
 import { expect } from 'chai'
 import pg from 'pg'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -29,7 +29,7 @@ describe('session on three nodes', () => {
   const call = (node: NodeProcess, headers: Record<string, string>, path = '/app', method = 'GET') =>
     node.call(path, { method, headers: { ...headers, connection: 'close' } })
 
-  it('begins and ends for all nodes when a response returns', async () => {
+  it('begins and ends for all nodes as soon as the login or logout response returns', async () => {
     const nodes = group.nodes as [NodeProcess, NodeProcess, NodeProcess]
     for (let round = 0; round < 3; round++) {
       const login = await call(nodes[round % 3] as NodeProcess, { apikey: 'secret' })
@@ -43,7 +43,7 @@ describe('session on three nodes', () => {
     }
   })
 
-  it('gets 503 on all nodes while a lock holds its row back, and then works @slow', async () => {
+  it('gets 503 on all nodes while a lock delays the write of its row, and then works @slow', async () => {
     // An activation of the keyring locks the tables with secrets.
     const activation = new pg.Client({ ...group.database })
     await activation.connect()

@@ -44,7 +44,7 @@ describe('a node that lacks a custom plugin with the name of a shipped one @slow
   const statuses = () => Promise.all([able, lacking].map(async (node) => (await node.call('/shop')).status))
 
   for (const name of Object.keys(configs))
-    it(`is named by the write, and answers 503 in place of ${name}`, async () => {
+    it(`is counted in a warning on the write, and returns 503 instead of running the shipped ${name}`, async () => {
       const { status, headers, body } = await control.askGateway('POST', '/plugins', { name })
       try {
         expect([status, await statuses()]).to.deep.equal([201, [403, 503]])

@@ -128,7 +128,7 @@ describe('request validation on real nodes @slow', () => {
     expect(partial.headers.get('x-troop-warning')).to.include('not checked: */* body of GET /')
   })
 
-  it('masks documents and schemas for a token that can only read', async () => {
+  it('masks documents and schemas for a read-only token', async () => {
     for (const path of ['/plugins/json', '/plugins/yaml', '/plugins/schema']) {
       expect((await ask(`GET ${path}`)).text).to.include(secret)
       const { status, text } = await ask(`GET ${path}`, undefined, 'reader')

@@ -9,7 +9,7 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 
-/** Each run asks the test's server, which decides how long the plugin waits. */
+/** Each run calls the test's server, which decides how long the plugin waits. */
 const pluginAsking = (url: string) => `
   import { definePlugin } from 'troop'
   export default definePlugin({
@@ -18,7 +18,7 @@ const pluginAsking = (url: string) => `
     phases: { access: async () => void (await (await fetch('${url}')).text()) },
   })`
 
-describe('plugin that waits in access @slow', () => {
+describe('plugin that waits in the access phase @slow', () => {
   let folder: string
   let database: TestDatabase
   let upstream: Upstream
@@ -88,7 +88,7 @@ describe('plugin that waits in access @slow', () => {
       expect(await send('/balanced', tag)).to.deep.equal({ status: 200, runs: 1 })
     })
 
-    it('is matched again if the upstream is gone', async () => {
+    it('runs again, after the request is matched again, if the upstream was deleted', async () => {
       const replace = async () => {
         await write('PATCH', '/services/balanced', { host: 'green.invalid' })
         await write('DELETE', '/upstreams/blue.invalid')

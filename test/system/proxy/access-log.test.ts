@@ -39,12 +39,12 @@ describe('the logs of a node', () => {
     await rm(directory, { recursive: true, force: true })
   })
 
-  it('write the own lines of the node to log_output', async () => {
+  it("write the node's own messages to log_output", async () => {
     await logged('own.log', /"msg":"started"/)
     expect(node.output).not.include('"msg":"started"')
   })
 
-  it('have the requests to both Admin APIs, with the name of the token and without keys', async () => {
+  it('record the requests to both Admin APIs, with the name of the token and without keys', async () => {
     const { text } = await node.askGateway('GET', '/key-auths/secret-key/consumer', undefined, headers)
     const line = `127.0.0.1 - anna \\[.+\\] "GET /key-auths/REDACTED/consumer HTTP/1.1" 404 ${text.length} `
     await logged('admin.log', new RegExp(line))
@@ -54,7 +54,7 @@ describe('the logs of a node', () => {
     await logged('admin.log', /"-" 400 0/)
   })
 
-  it('begin new files at SIGUSR1', async () => {
+  it('reopen their files on SIGUSR1', async () => {
     for (const name of ['admin.log', 'own.log']) await rename(pathOf(name), pathOf(`${name}.1`))
     node.signal('SIGUSR1')
     await until(() => existsSync(pathOf('admin.log')) && existsSync(pathOf('own.log')))
@@ -62,7 +62,7 @@ describe('the logs of a node', () => {
     await logged('admin.log', /GET \/routes/)
   })
 
-  it('count the lines that a full disk does not take, and requests go on', async function () {
+  it('count the lines that are lost on a full disk, while requests continue', async function () {
     if (!existsSync('/dev/full')) this.skip()
     await post('/routes', { name: 'full', paths: ['/full'] })
     await post('/routes/full/plugins', { name: 'file-log', config: { path: '/dev/full' } })
@@ -72,7 +72,7 @@ describe('the logs of a node', () => {
     await until(async () => /^troop_log_lines_dropped_total 2$/m.test(await metrics()))
   })
 
-  it('have whole lines of all workers and of file-log on standard output after a stop', async () => {
+  it('contain complete lines from all workers and from file-log on standard output after a stop', async () => {
     await post('/routes', { name: 'all', paths: ['/'] })
     await post('/plugins', { name: 'file-log', config: { path: '/dev/stdout' } })
     await post('/plugins', { name: 'key-auth', config: { key_names: ['pass'] } })

@@ -1,5 +1,5 @@
-// Bodies that no memory holds, through a whole node: what it keeps of them, and what is left when they break
-// off.
+// Bodies that are too large for memory pass through a real node. The tests measure its memory, and check that
+// nothing leaks when transfers are aborted.
 import http, { type IncomingMessage } from 'node:http'
 import net, { type AddressInfo } from 'node:net'
 import type { Writable } from 'node:stream'
@@ -13,14 +13,14 @@ import { eventually, nextEvent, until } from '../../support/wait.ts'
 const chunk = Buffer.alloc(1024 * 1024, 'troop')
 const largeBytes = 512 * 1024 * 1024
 
-/** Beyond what a node takes after a first body, for one that is five times as large. */
+/** The allowed memory growth after a first body, for a body that is five times as large. */
 const growthMax = 64 * 1024 * 1024
 
 describe('body of 512 MB', () => {
   let database: TestDatabase
   let upstream: http.Server
   let node: NodeProcess
-  /** Requests that the upstream has in hand, and the bytes that it has read of them. */
+  /** Requests that the upstream is processing, and the bytes that it has read of them. */
   const open = new Set<IncomingMessage>()
   let read = 0
 
@@ -59,7 +59,7 @@ describe('body of 512 MB', () => {
     await database?.drop()
   })
 
-  /** Writes so many bytes, no faster than they are taken. */
+  /** Writes this many bytes, with backpressure. */
   function fill(to: Writable, size: number): void {
     let left = size
     const more = () => {
@@ -74,8 +74,8 @@ describe('body of 512 MB', () => {
   }
 
   /**
-   * Resolves with the bytes that came after the head. Read into one piece of memory: it is the node that is
-   * measured.
+   * Resolves with the number of bytes after the head. It reuses one buffer, since only the node's memory is
+   * to be measured.
    */
   async function download(size: number): Promise<number> {
     let bytes = 0
@@ -105,7 +105,7 @@ describe('body of 512 MB', () => {
     return read
   }
 
-  /** The largest resident size that was seen while `work` went on, above the one before it. */
+  /** Returns the peak growth of the resident size during `work`. */
   async function growthDuring(work: Promise<unknown>): Promise<number> {
     const before = await residentBytes()
     let largest = before
@@ -135,7 +135,7 @@ describe('body of 512 MB', () => {
     expect(await uploading).equal(largeBytes)
   })
 
-  it('leaves nothing behind after many clients abort it, and the upstream learns of each', async () => {
+  it('leaves nothing behind after many clients abort it, and each upstream request is closed', async () => {
     const breakingOff = async () => {
       for (let i = 0; i < 50; i++) {
         const method = i % 2 ? 'POST' : 'GET'

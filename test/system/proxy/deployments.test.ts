@@ -26,7 +26,7 @@ describe('a deployment', () => {
     return ask(port, '/shop', { method, ...(method === 'POST' && { body: 'order' }) })
   }
 
-  /** Moves the service to the other servers, which every third turn gives by name. */
+  /** Moves the service to the other servers, which are given by host name in every third round. */
   async function deploy(turn: number, upstream: string, name = 'shop'): Promise<void> {
     const ports = servers.filter((_, i) => i % 2 === turn % 2).map(({ port }) => port)
     const host = turn % 3 === 0 ? 'localhost' : '127.0.0.1'
@@ -81,13 +81,13 @@ describe('a deployment', () => {
     expect(failures).to.deep.equal([])
   })
 
-  it('gives held uploads to the old servers when a file replaces their service and its upstream', async () => {
+  it('sends uploads that are already waiting to the old servers when a file replaces their service and its upstream', async () => {
     await deploy(0, 'v1.localhost', 'v1')
     const headers = ['Host', 'test', 'Content-Length', '5', 'Expect', '100-continue']
     const uploads = group.nodes.map((node) =>
       begin(Number(new URL(node.proxy).port), '/shop', { method: 'POST', headers, isOpen: true }),
     )
-    // A node asks for the body once the request has passed its plugins.
+    // A node sends 100 Continue once the request has passed its plugins.
     await Promise.all(uploads.map(({ body }) => nextEvent(body, 'continue')))
     await deploy(1, 'v2.localhost', 'v2')
     for (const upload of uploads) {

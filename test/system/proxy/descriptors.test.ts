@@ -1,5 +1,5 @@
-// A node that may have few open files: who is turned away, who is not, and that it is over when they are
-// back.
+// A node with a low limit of open files: which clients it rejects, which it keeps serving, and that it
+// recovers once descriptors are free.
 import http from 'node:http'
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
@@ -17,7 +17,7 @@ describe('node with few file descriptors', () => {
   let database: TestDatabase
   let upstream: Upstream
   let node: NodeProcess
-  /** One connection, kept. */
+  /** A single keep-alive connection. */
   const agent = new http.Agent({ keepAlive: true, maxSockets: 1 })
   let clients: { socket: Socket; closed: boolean }[] = []
 
@@ -44,7 +44,7 @@ describe('node with few file descriptors', () => {
     await node.ask('POST', '/apis', { name: 'a', request_path: '/', upstream_url: upstream.url })
   }
 
-  /** Connects so many times; resolves once some of them are turned away. */
+  /** Opens this many connections, and resolves once some of them are rejected. */
   async function flood(count: number): Promise<void> {
     for (let i = 0; i < count; i++) {
       const client = { socket: await connect(port()), closed: false }
@@ -73,7 +73,7 @@ describe('node with few file descriptors', () => {
   const port = () => Number(new URL(node.proxy).port)
   const status = async (path = '/') => (await ask(port(), path, { agent })).status
 
-  /** Adds a service whose only target is out after one failure. */
+  /** Adds a service whose only target is unhealthy after one failure. */
   async function addTarget(): Promise<void> {
     const unhealthy = { tcp_failures: 1, timeouts: 1, http_failures: 1 }
     const active = { timeout: 60, healthy: { interval: 0.05 }, unhealthy: { ...unhealthy, interval: 0.05 } }
@@ -126,7 +126,7 @@ describe('node with few file descriptors', () => {
     await node.logged(/"exhausted".*raise `ulimit -n`.*"an upstream fails"/)
     leave()
     await until(async () => (await status()) === 200)
-    // No target is to blame, neither for requests nor for probes.
+    // No target is marked unhealthy, either by requests or by probes.
     expect(await status('/pool')).to.equal(200)
     expect(node.output).not.to.include('a target is unhealthy')
     await node.logged(/an upstream answers again/)

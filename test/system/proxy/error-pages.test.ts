@@ -118,14 +118,14 @@ describe('a node with error templates @slow', () => {
         for (const { headers } of [json, html]) expect(headers.vary).to.match(/\bAccept$/)
       })
 
-  it('answers a head or a body that cannot be parsed', async () => {
+  it('uses the template for a request head or body that cannot be parsed', async () => {
     expect(await exchange(port, 'nonsense\r\n\r\n')).to.include('tail":"Bad request"')
     const head = 'POST /late HTTP/1.1\r\nHost: a\r\nAccept: text/html\r\n'
     for (const rest of ['a b\r\n\r\n', 'Transfer-Encoding: chunked\r\n\r\nzz\r\n'])
       expect(await exchange(port, head + rest)).to.match(/5%<\/p>$/)
   })
 
-  it('gives a body to the refusal of response-ratelimiting', async () => {
+  it('gives a body to the rejection by response-ratelimiting', async () => {
     const response = await retryUntil(
       () => overHttp1('/quota'),
       ({ status }) => status !== 200,
@@ -140,13 +140,13 @@ describe('a node with error templates @slow', () => {
     )
   })
 
-  it('keeps the usual format and the headers if the accepted format has no template', async () => {
+  it('keeps the default format and the headers if the accepted format has no template', async () => {
     expect((await overHttp1('/key', { accept: 'application/xml' })).body).to.include('<message>No API key')
     const { body, headers } = await overHttp1('/jwt', { accept: 'application/xml' })
     expect([JSON.parse(body).détail, headers['www-authenticate']]).to.eql(['Unauthorized', 'Bearer'])
   })
 
-  it('leaves successes, written bodies, OAuth and gRPC alone', async () => {
+  it('does not use templates for successes, bodies that a plugin writes, OAuth errors or gRPC', async () => {
     expect((await overHttp1('/fine')).body).to.equal('{"message":"fine"}')
     expect((await overHttp1('/written')).body).to.equal('mine')
     expect(JSON.parse((await overHttp1('/oauth')).body).error).to.equal('invalid_request')
@@ -154,7 +154,7 @@ describe('a node with error templates @slow', () => {
     expect([body, headers['grpc-status']]).to.eql(['', '16'])
   })
 
-  it('fills in no template for a gRPC call with too large a header, or to an API', async () => {
+  it('fills in no template for a gRPC call with too large a header, or to a Kong 0.8 API', async () => {
     const call = { 'content-type': 'application/grpc' }
     const large = await overHttp2('/key', { ...call, a: 'a'.repeat(17_000) }, 'POST')
     expect(large.headers['grpc-message']).to.match(/^The header has too many lines/)
@@ -164,7 +164,7 @@ describe('a node with error templates @slow', () => {
     expect(failed.headers['grpc-message']).to.match(/^An invalid response/)
   })
 
-  it('reads the files again at a reload, and keeps its template if the new one is faulty', async () => {
+  it('reads the files again at a reload, and keeps its template if the new one is invalid', async () => {
     await write('error.json', '{"new":%s}')
     node.signal('SIGHUP')
     await node.logged(/must be JSON/)

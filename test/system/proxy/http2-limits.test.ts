@@ -1,4 +1,4 @@
-// The guards against each class of the public advisories about HTTP/2 servers. In each test the node closes
+// The defences against each class of the public advisories about HTTP/2 servers. In each test the node closes
 // the connection for the right reason, stays small, and serves another client meanwhile. It has one worker,
 // which both clients share.
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -32,7 +32,10 @@ import { until } from '../../support/wait.ts'
 const mebibyte = 1024 * 1024
 const growthBytesMax = 64 * mebibyte
 
-/** A flood gives up here. The system's buffers take several megabytes before the node has read any. */
+/**
+ * A flood stops after this many bytes. The system's buffers take several megabytes before the node has read
+ * any.
+ */
 const floodBytesMax = 32 * mebibyte
 
 /** The responses of 20 streams would take five times `growthBytesMax`. */
@@ -96,7 +99,7 @@ describe('limits of HTTP/2 on a node @slow', () => {
 
   before(async () => {
     group = await NodeGroup.make()
-    group.upstream.answer = answer
+    group.upstream.answer = respond
     node = await group.start({ proxy: { download_grace: '2s', idle_timeout: '3s', head_timeout: '3s' } })
     port = Number(new URL(node.proxy).port)
     await node.ask('POST', '/apis', { name: 'test', request_host: 'test', upstream_url: group.upstream.url })
@@ -116,7 +119,7 @@ describe('limits of HTTP/2 on a node @slow', () => {
     })
   }
 
-  it('closes a connection that reads neither the answers to its pings nor GOAWAY', async () => {
+  it('closes a connection that reads neither the acknowledgements of its pings nor GOAWAY', async () => {
     await expectGuard('http2-flood', async () => {
       socket.pause()
       client.send(Buffer.alloc(500_000 * ping.length, ping))
@@ -131,7 +134,7 @@ describe('limits of HTTP/2 on a node @slow', () => {
     })
   })
 
-  it('resets streams whose windows stay shut, and then closes their connection', async () => {
+  it('resets streams whose windows stay closed, and then closes their connection', async () => {
     await expectGuard('slow-download', async () => {
       await download(0)
       await client.until(() => false)
@@ -139,7 +142,7 @@ describe('limits of HTTP/2 on a node @slow', () => {
     expect(client.frames.filter(({ type }) => type === types.reset)).length(20)
   })
 
-  it('closes a connection that holds inflated heads behind shut windows (CVE-2026-49975)', async () => {
+  it('closes a connection that holds decompressed headers behind closed windows (CVE-2026-49975)', async () => {
     await expectGuard('slow-download', async () => {
       const cookies = [entry('cookie', 'y'.repeat(70)), Buffer.alloc(500, 0xbe)]
       client.send(
@@ -158,7 +161,7 @@ describe('limits of HTTP/2 on a node @slow', () => {
     })
   })
 
-  it('stops serving a connection that reads no heads, which no window holds back', async () => {
+  it('stops serving a connection that does not read response headers, which flow control does not limit', async () => {
     await expectGuard(undefined, async () => {
       socket.pause()
       let sent = 0
@@ -177,7 +180,7 @@ describe('limits of HTTP/2 on a node @slow', () => {
     })
   })
 
-  it('goes on serving a browser that cancels all its requests ten times', async () => {
+  it('keeps serving a browser that cancels all its requests ten times', async () => {
     for (let first = 1; first < 2000; first += 200) {
       // The last request shows that the others have begun.
       client.send(
@@ -237,8 +240,8 @@ describe('limits of HTTP/2 on a node @slow', () => {
   }
 
   /**
-   * A socket that does not read learns of the close by a write. A frame takes many of these, so they are no
-   * flood.
+   * A socket that does not read detects the close only when it writes. A frame takes many of these writes, so
+   * they do not count as a flood.
    */
   function closedUnread(): Promise<void> {
     let sent = 0
@@ -253,7 +256,7 @@ describe('limits of HTTP/2 on a node @slow', () => {
   }
 })
 
-function answer({ url }: IncomingMessage, response: ServerResponse): void {
+function respond({ url }: IncomingMessage, response: ServerResponse): void {
   if (url === '/large') response.end(largeBody)
   else if (url === '/large-head') response.writeHead(204, { 'X-Large': '~'.repeat(15_000) }).end()
   else if (url !== '/held') response.end('served')

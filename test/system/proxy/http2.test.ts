@@ -1,4 +1,4 @@
-// HTTP/2 and gRPC through a whole node: what the settings say, and how it leaves.
+// HTTP/2 and gRPC through a real node: the effect of its settings, and its shutdown.
 import { readFile } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
 import type { ClientHttp2Session } from 'node:http2'
@@ -27,7 +27,7 @@ describe('HTTP/2 on a node', () => {
   })
   after(() => group?.remove())
 
-  /** Some tests end the node. */
+  /** Some tests stop the node. */
   beforeEach(async () => {
     upstream.answer = undefined
     await node.revive()
@@ -35,7 +35,7 @@ describe('HTTP/2 on a node', () => {
 
   const portOf = ({ proxy }: NodeProcess) => Number(new URL(proxy).port)
 
-  /** Requests that the upstream has, and has not answered yet. */
+  /** Requests that the upstream has, and has not responded to yet. */
   function held(session: ClientHttp2Session, count: number) {
     const responses: ServerResponse[] = []
     const arrived = Promise.withResolvers<void>()
@@ -83,7 +83,7 @@ describe('HTTP/2 on a node', () => {
     expect(await exchange(portOf(plain), 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')).match(/^HTTP\/1\.1 505 /)
   })
 
-  it('keeps HTTP/2 connections over a reload, and completes their requests by quit', async () => {
+  it('keeps HTTP/2 connections over a reload, and completes their requests on quit', async () => {
     const session = await connectHttp2(node.tlsPort, ca)
     const { responses, answers, arrived } = held(session, 3)
     await arrived
@@ -98,7 +98,7 @@ describe('HTTP/2 on a node', () => {
     expect(await node.ended()).equal(0)
   })
 
-  it('aborts HTTP/2 connections by stop', async () => {
+  it('aborts HTTP/2 connections on stop', async () => {
     const session = await connectHttp2(node.tlsPort, ca)
     const { answers, arrived } = held(session, 1)
     await arrived

@@ -1,5 +1,5 @@
-// Puts requests to nodes whose responses by a real Kong were recorded. The program that recorded them sends
-// them.
+// Compares the responses of nodes with recorded responses of a real Kong. The program that made the
+// recordings also sends the requests.
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -50,15 +50,16 @@ const differences: Readonly<Record<string, readonly string[]>> = {
   'A status of gRPC comes with the HTTP status 200': ['grpc: no service'],
 }
 
-/** Settings by the program's list of requests, whose file has the responses. */
+/** The settings for each of the program's request lists. Each list has a file with Kong's responses. */
 const lists: Readonly<Record<string, readonly [file: string, settings: JsonObject]>> = {
   proxy: ['proxy.jsonl', {}],
   trusted: ['proxy-trusted.jsonl', { trusted_ips: ['127.0.0.1'] }],
 }
 
 /**
- * The program's upstreams answer 150 ms before or after a read timeout, and a busy machine delays them by
- * more. With these times, the answers in time have more than a second to spare, and the late ones never come.
+ * The program's upstreams respond 150 ms before or after a read timeout, and a busy machine delays them by
+ * more. With these times, the timely responses have more than a second to spare, and the late ones never
+ * come.
  */
 const patientTimes = [
   ['read_timeout: 300', 'read_timeout: 1500'],

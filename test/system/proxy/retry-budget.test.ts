@@ -1,11 +1,11 @@
-// The budget for retries on a real node, whose workers have to share it.
+// The retry budget on a real node, whose workers have to share it.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { NodeGroup } from '../../support/node/node-group.ts'
 
-describe('the budget for retries of a node @slow', () => {
+describe('the retry budget of a node @slow', () => {
   const hanging = createServer(() => undefined)
   let group: NodeGroup
 

@@ -1,4 +1,4 @@
-// A deployment in which one of three targets answers 503, behind a node with Kong's variable for that case.
+// A deployment in which one of three targets returns 503, behind a node with Kong's variable for that case.
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -10,7 +10,7 @@ import type { NodeProcess } from '../../support/node/node-process.ts'
 import { runProgram } from '../../support/programs/run-program.ts'
 import { until } from '../../support/wait.ts'
 
-describe('a retry after a status @slow', () => {
+describe('a retry after an error status @slow', () => {
   let group: NodeGroup
   let node: NodeProcess
   let targets: Upstream[]
@@ -72,7 +72,7 @@ describe('a retry after a status @slow', () => {
     expect(arrived.length).above(6)
   })
 
-  it('gives the client the last response, and the log and the list of failures each attempt', async () => {
+  it('sends the client the last response, and records each attempt in the log and the list of failures', async () => {
     await addService('logged')
     const path = join(node.dir, 'requests.log')
     await node.askGateway('POST', '/services/logged/plugins', { name: 'file-log', config: { path } })
@@ -91,7 +91,7 @@ describe('a retry after a status @slow', () => {
     expect(requests.map(({ reason }) => reason)).members(['status', 'status', 'service-error'])
   })
 
-  it('goes on to a standby', async () => {
+  it('fails over to a standby target', async () => {
     await node.askGateway('PUT', '/upstreams/spare', {})
     for (const [i, { url }] of targets.slice(0, 2).entries())
       await node.askGateway('POST', '/upstreams/spare/targets', {
@@ -104,7 +104,7 @@ describe('a retry after a status @slow', () => {
     expect(arrived).length(200)
   })
 
-  it('lets passive health checks take the target out', async () => {
+  it('lets passive health checks mark the target unhealthy', async () => {
     await addService('checked', { healthchecks: { passive: { unhealthy: { http_failures: 3 } } } })
     expect(await callMany(30, '/checked')).deep.equal(Array(30).fill(200))
     await until(async () =>

@@ -1,4 +1,4 @@
-// Requests through routes and services of a whole node, with rows that SQL has written.
+// Requests through routes and services of a real node, with rows that SQL has written.
 import { readFile } from 'node:fs/promises'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -46,7 +46,7 @@ describe('routes of a node', () => {
     return await node.call(path, { headers: { 'x-troop-min-position': String(head.position), ...headers } })
   }
 
-  it('follows the tables from one request to the next', async () => {
+  it('reflect changes to the tables from the next request on', async () => {
     expect((await get('/x/1')).body.url).equal('/1')
     const database = group.database
     await database.query(`update gateway_services set path = '/deep' where id = $1`, [service])
@@ -68,7 +68,7 @@ describe('routes of a node', () => {
     expect((await get('/x/1')).body.url).equal('/1')
   })
 
-  it('serves HTTP/2', async () => {
+  it('serve HTTP/2', async () => {
     const session = await connectHttp2(node.tlsPort, ca)
     const { status, body } = await requestHttp2(session, { ':path': '/x/2' })
     session.destroy()
@@ -79,7 +79,7 @@ describe('routes of a node', () => {
     })
   })
 
-  it('passes WebSockets on', async () => {
+  it('proxy WebSockets', async () => {
     const server = new WebSocketServer({ port: 0, host: '127.0.0.1' })
     server.on('connection', (socket) => socket.on('message', (data) => socket.send(`told ${data}`)))
     await nextEvent(server, 'listening')
@@ -95,7 +95,7 @@ describe('routes of a node', () => {
     server.close()
   })
 
-  it('passes gRPC on, and refuses other requests to a gRPC route', async () => {
+  it('proxy gRPC, and reject other requests to a gRPC route', async () => {
     const server = await new GrpcServer().start()
     const calls = await insert('services', { host: '127.0.0.1', port: server.port, protocol: 'grpc' })
     await insert('routes', { protocols: ['grpc', 'grpcs'], paths: ['/test.Echo/'], service: calls })
@@ -107,7 +107,7 @@ describe('routes of a node', () => {
     server.stop()
   })
 
-  it('presents the certificate of the most exact server name', async () => {
+  it('present the certificate of the most specific server name', async () => {
     const certificate = await insert('certificates', { cert: sitesCertificate, key: sitesCertificateKey })
     const nameOf = async (servername: string) => {
       await get('/x')

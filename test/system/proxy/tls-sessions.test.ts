@@ -16,7 +16,10 @@ import { NodeProcess } from '../../support/node/node-process.ts'
 import { connectTls } from '../../support/proxy/raw-http.ts'
 import { nextEvent } from '../../support/wait.ts'
 
-/** The system chooses the worker. So many connections all miss one of two workers once in 65,000 times. */
+/**
+ * The system chooses the worker. With this many connections, one of two workers gets none only once in 65,000
+ * times.
+ */
 const connections = 16
 
 /**
@@ -78,13 +81,13 @@ describe('TLS sessions of a node @slow', () => {
     await expectResumed(node, true)
   })
 
-  it('makes a full handshake at another node', async () => {
+  it('needs a full handshake at another node', async () => {
     const other = await NodeProcess.start(group.database)
     group.nodes.push(other)
     await expectResumed(other, false)
   })
 
-  it('makes a full handshake after a restart', async () => {
+  it('needs a full handshake after a restart', async () => {
     node.signal('SIGTERM')
     await node.ended()
     await node.launch()

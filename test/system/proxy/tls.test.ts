@@ -1,4 +1,4 @@
-// The TLS listener of a whole node: its certificate, and what a reload makes of another one.
+// The TLS listener of a real node: its certificate, and how a reload replaces it.
 import { readFile, writeFile } from 'node:fs/promises'
 import https from 'node:https'
 import { type AddressInfo, createServer } from 'node:net'
@@ -40,7 +40,7 @@ describe('TLS listener of a node', () => {
     await writeFile(join(node.dir, 'k.pem'), key)
   }
 
-  /** The serial numbers that ten new connections are shown: they meet both workers. */
+  /** Returns the certificate serial numbers of ten new connections, which reach both workers. */
   async function shown(servername = 'localhost'): Promise<string[]> {
     const serials = new Set<string>()
     for (let i = 0; i < 10; i++) {
@@ -131,7 +131,7 @@ describe('TLS listener of a node', () => {
       expect((await get('/apis', renewed.certificate)).status).to.equal(200)
     })
 
-    it('trusts new authorities of HTTPS upstreams after a reload, also if only the file has changed', async () => {
+    it('trusts new CA certificates for HTTPS upstreams after a reload, also if only the file has changed', async () => {
       const secure = https.createServer({ cert: certificate, key: certificateKey }, (_request, response) => {
         response.end('fine')
       })
@@ -184,7 +184,7 @@ describe('TLS listener of a node', () => {
       ssl_cert_path: join(node.dir, 'c.pem'),
       ssl_key_path: join(node.dir, 'k.pem'),
     })
-    /** Each test begins with a pair of its own. */
+    /** Each test begins with its own certificate and key. */
     const use = async (pair: KeyPair) => {
       await write(pair)
       await reloadUntil(/"msg":"reloaded"/)
@@ -199,7 +199,7 @@ describe('TLS listener of a node', () => {
       agent.on('free', (socket: TLSSocket) => sockets.add(socket))
       let ending = false
       const traffic = (async () => {
-        // Some of them after the reload, however quickly that went.
+        // Some requests must come after the reload, however quick it was.
         for (let after = 0; after < 3; ) {
           if (ending) after++
           expect((await ask(node.tlsPort, '/', { agent, tls: { ca: first.certificate } })).status).to.equal(
@@ -216,7 +216,7 @@ describe('TLS listener of a node', () => {
       expect(sockets.size).to.equal(1)
     })
 
-    it('keeps its certificate if a reload finds a mismatched pair, and logs file and reason', async () => {
+    it('keeps its certificate if a reload finds a key that does not match, and logs file and reason', async () => {
       const pair = newPair('11')
       await use(pair)
       await write({ ...pair, key: newPair('22').key })
@@ -228,7 +228,7 @@ describe('TLS listener of a node', () => {
       expect(await shown()).to.deep.equal([`01${'11'.repeat(16)}`])
     })
 
-    it('prevents a start with a mismatched pair, or without its port', async () => {
+    it('prevents startup if the key does not match or the port is unavailable', async () => {
       await write({ ...newPair('11'), key: newPair('22').key })
       const other = await NodeProcess.prepare(group.database, files())
       group.nodes.push(other)

@@ -1,4 +1,4 @@
-// WebSockets through a whole node: what they outlive, and what ends them.
+// WebSockets through a real node: which events they survive, and which close them.
 import { readFile } from 'node:fs/promises'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -25,7 +25,7 @@ describe('WebSocket through a node', () => {
     await database?.drop()
   })
 
-  /** Some tests end the node, and some change or remove the API. */
+  /** Some tests stop the node, and some change or remove the API. */
   beforeEach(async () => {
     await node.revive()
     await node.ask('DELETE', '/apis/ws')
@@ -42,7 +42,7 @@ describe('WebSocket through a node', () => {
   })
 
   let timeoutS = 500
-  /** The node takes a changed setting while it runs. */
+  /** The node applies a changed setting while it runs. */
   async function reload(): Promise<void> {
     const { length } = node.output
     await node.configure({ proxy: { read_timeout: `${++timeoutS}s` } })
@@ -50,7 +50,7 @@ describe('WebSocket through a node', () => {
     await node.logged(/"applied":\["proxy\.read_timeout"\].*"msg":"reloaded"/, length)
   }
 
-  /** One by HTTP and one by TLS. */
+  /** One WebSocket over HTTP and one over TLS. */
   async function open(): Promise<WebSocket[]> {
     const ca = await readFile(join(node.dir, 'work', 'ssl', 'troop-default.crt'))
     const plain = new WebSocket(`${node.proxy.replace('http', 'ws')}/ws`)
@@ -112,7 +112,7 @@ describe('WebSocket through a node', () => {
     await eventually(() => expect(upstream.clients.size).to.equal(0))
   })
 
-  it('waits for open WebSockets by quit', async () => {
+  it('waits for open WebSockets on quit', async () => {
     const sockets = await open()
     node.signal('SIGQUIT')
     await node.logged(/"msg":"stopping"/)
@@ -121,7 +121,7 @@ describe('WebSocket through a node', () => {
     expect(await node.ended()).to.equal(0)
   })
 
-  it('closes open WebSockets by stop', async () => {
+  it('closes open WebSockets on stop', async () => {
     const sockets = await open()
     const closed = sockets.map((socket) => nextEvent(socket, 'close'))
     node.signal('SIGTERM')

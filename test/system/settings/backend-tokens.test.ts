@@ -70,7 +70,7 @@ describe("a service's token from a vault @slow", () => {
     expect(query).to.deep.equal({ in: reference, copy: reference, key: odd })
   })
 
-  it('gives 503 and calls no service while its value is missing or does not fit a header', async () => {
+  it('gives 503 and calls no service while its value is missing or is not a valid header value', async () => {
     const before = group.upstream.requests
     for (const [name, path] of Object.entries({ late: 'fs/late', empty: 'env/empty', lines: 'env/lines' })) {
       await addRoute(name, { 'request-transformer': { append: { headers: [`X-Key:a {vault://${path}}`] } } })
@@ -145,7 +145,7 @@ describe("a service's token from a vault @slow", () => {
     expect(node.output).to.include('invalid method: REDACTED').and.not.include('hush')
   })
 
-  it('is redacted whole if an earlier plugin has read a part of it', async () => {
+  it('is redacted completely if an earlier plugin has read a part of it', async () => {
     const path = join(dir, 'parts.log')
     await writeFile(path, '')
     await addRoute('parts', {

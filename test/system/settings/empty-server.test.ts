@@ -1,4 +1,4 @@
-// An empty address of Postgres, as a compose file with an optional variable passes it. The cases continue
+// An empty address of Postgres, as a compose file with an optional variable passes it. The cases build on
 // each other.
 import { execFile } from 'node:child_process'
 import { chmod } from 'node:fs/promises'
@@ -8,7 +8,7 @@ import { expect } from 'chai'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeProcess, patientPostgres } from '../../support/node/node-process.ts'
 
-describe('a node with an empty address of Postgres', () => {
+describe('a node with an empty Postgres URL', () => {
   const emptyUrl = { TROOP_POSTGRES_URL: '' }
   let node: NodeProcess
 
@@ -36,7 +36,7 @@ describe('a node with an empty address of Postgres', () => {
     await node.ended()
   }
 
-  it('does not migrate or start an embedded database without routes, and names the cause as the error', async () => {
+  it('does not migrate or start an embedded database without routes, and reports the empty URL as the error', async () => {
     for (const words of [['migrations', 'up'], ['start']]) {
       const { code, stdout, stderr } = await troop(emptyUrl, ...words).catch((error) => error)
       expect(code, words[0]).equal(1)

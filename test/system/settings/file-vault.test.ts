@@ -24,7 +24,10 @@ import type { NodeProcess } from '../../support/node/node-process.ts'
 import { signedToken } from '../../support/plugins/token.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-/** Shows its secret to the test: as the response to requests, and in the log when its job begins. */
+/**
+ * A plugin that shows its secret to the test: as the response to requests, and in the log when its job
+ * begins.
+ */
 const teller = `import { definePlugin, Refusal } from 'troop'
 const word = { type: 'string', referenceable: true }
 export default definePlugin({
@@ -102,7 +105,7 @@ describe('a node with the vault fs', () => {
     expect([node.output, ...whileKept, ...shown.map(({ text }) => text)].join()).to.not.include('marker-')
   })
 
-  it('renews the secret of hmac-auth, and never takes the reference for it', async () => {
+  it('renews the secret of hmac-auth, and never accepts the reference itself as the secret', async () => {
     const reference = '{vault://fs/hmac}'
     await create('/services/shop/routes', { name: 'hashed', paths: ['/hashed'] })
     await create('/routes/hashed/plugins', { name: 'hmac-auth' })
@@ -122,7 +125,7 @@ describe('a node with the vault fs', () => {
     expect([await statusWith('first'), await statusWith(reference)]).to.deep.equal([401, 401])
   })
 
-  it('renews a certificate for clients, services and health checks, once its key fits', async () => {
+  it('renews a certificate for clients, services and health checks, once its key matches', async () => {
     const seen: Record<string, string> = {}
     const options = { cert: certificate, key: certificateKey, requestCert: true, rejectUnauthorized: false }
     const server = createServer(options, ({ url = '', socket }, response) => {
@@ -211,7 +214,7 @@ describe('a node with the vault fs', () => {
     await node.askGateway('DELETE', `/plugins/${id}`)
   })
 
-  it('refuses hcv with a pointer to the guide', async () => {
+  it('rejects the hcv vault with a pointer to the guide', async () => {
     const files = [{ name: 'kong.yml', text: '_format_version: "3.0"\nvaults: [{name: hcv, prefix: safe}]' }]
     for (const { status, text } of [
       await node.askGateway('POST', '/vaults', { name: 'hcv', prefix: 'safe' }),

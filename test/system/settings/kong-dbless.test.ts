@@ -1,4 +1,4 @@
-// A node with KONG_DATABASE=off, asked as Kong's Ingress Controller and the probes of Kong's chart ask it.
+// A node with KONG_DATABASE=off, called as Kong's Ingress Controller and the probes of Kong's chart call it.
 import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -12,7 +12,7 @@ const emptyFile = { _format_version: '3.0' }
 /** The controller sends this while the cluster has no Ingress. */
 const withoutRoutes = { ...emptyFile, upstreams: [{ name: 'kong' }] }
 
-describe('a node in the place of a Kong without a database', () => {
+describe('a node that replaces a DB-less Kong', () => {
   let node: NodeProcess
 
   before(async () => {
@@ -51,7 +51,7 @@ describe('a node in the place of a Kong without a database', () => {
     expect(await probe('/status/ready')).to.equal(200)
   })
 
-  it('is alive but not ready without a file, also after a configuration that it has refused', async () => {
+  it('is alive but not ready without a file, also after a configuration that it has rejected', async () => {
     await stop()
     await launch()
     expect(await send({ ...emptyFile, routes: [{ paths: ['wrong'] }] })).to.equal(400)
@@ -70,14 +70,14 @@ describe('a node in the place of a Kong without a database', () => {
     expect(await probe('/status/ready')).to.equal(200)
   })
 
-  it('takes single writes, which change its hash and leave it ready', async () => {
+  it('accepts single writes, which change its hash and leave it ready', async () => {
     const hash = await readHash()
     expect((await node.askGateway('DELETE', '/upstreams/kong')).status).to.equal(204)
     await eventually(async () => expect(await readHash()).to.not.be.oneOf([hash, noHash]))
     expect(await probe('/status/ready')).to.equal(200)
   })
 
-  it('returns the entities of a file that is large enough for a process of its own', async () => {
+  it('returns the entities of a file that is large enough to be applied by a child process', async () => {
     const config = `${JSON.stringify(withoutRoutes)}\n# ${'x'.repeat(50_000)}`
     const { body } = await node.askGateway('POST', '/config', { config })
     const { body: stored } = await node.askGateway('GET', '/upstreams/kong')

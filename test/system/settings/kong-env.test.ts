@@ -91,23 +91,23 @@ describe("a node with Kong's variables", () => {
 
   const proxyPort = () => Number(new URL(node.proxy).port)
 
-  it('serves the file, and resolves its hosts by the named server and hosts file', async () => {
+  it('serves the file, and resolves its hosts by the configured DNS server and hosts file', async () => {
     expect((await node.call('/by-dns')).status).to.equal(200)
     expect((await node.call('/by-file')).status).to.equal(200)
     expect(dns.asked).to.include('A by-dns.test').and.not.include('A by-file.test')
   })
 
-  it('resolves the servers of plugins in the same way', async () => {
+  it('resolves the servers of plugins through the configured DNS server and hosts file too', async () => {
     expect((await node.call('/function')).body).to.include({ url: '/api/orders' })
     await udp.first(1)
     await until(() => group.upstream.seen.some(({ url }) => url === '/logs'))
   })
 
-  it('runs a guard that KONG_PLUGINS leaves out', async () => {
+  it('runs a security plugin that KONG_PLUGINS leaves out', async () => {
     expect((await node.call('/guarded')).status).to.equal(401)
   })
 
-  it('serves no route whose plugin only KONG_PLUGINS knows', async () => {
+  it('does not serve a route whose plugin is listed in KONG_PLUGINS but is not installed', async () => {
     const route = { name: 'own', paths: ['/own'], service: 'by-file', plugins: [{ name: 'own-auth' }] }
     const changed = { ...gateway, routes: [...gateway.routes, route] }
     await writeFile(join(node.dir, 'kong.json'), JSON.stringify(changed))
@@ -129,11 +129,11 @@ describe("a node with Kong's variables", () => {
 
   it('presents the certificate that a variable holds', () => expectCertificate('other.test', certificate))
 
-  it('names a variable without effect once', () => {
+  it('logs a variable that has no effect, once', () => {
     expect(node.output.match(/KONG_NGINX_HTTP_SENDFILE: has no effect/g)).to.have.length(1)
   })
 
-  it('hides its own headers, also when it refuses an invalid request', async () => {
+  it('hides its own headers, even when it rejects an invalid request', async () => {
     const { headers, body } = await node.call('/by-file')
     expect([...headers.keys()].filter((name) => /^(via|x-kong-)/.test(name))).to.deep.equal([])
     expect(body.headers).not.to.have.property('x-kong-request-id')
@@ -143,7 +143,7 @@ describe("a node with Kong's variables", () => {
       .and.not.match(/^(server|x-kong-)/im)
   })
 
-  it('refuses a body above the limit', async () => {
+  it('rejects a body above the limit', async () => {
     const request = { method: 'POST', headers: ['Host', 'test', 'Content-Length', '1025'], isOpen: true }
     expect((await ask(proxyPort(), '/by-file', request)).status).to.equal(413)
   })
@@ -166,7 +166,7 @@ describe("a node with Kong's variables", () => {
     expect(await outcomes()).to.deep.equal([true, false, true, false])
   })
 
-  it('asks the name server again after a reload', async () => {
+  it('queries the DNS server again after a reload', async () => {
     expect((await node.call('/by-dns')).status).to.equal(200)
     dns.names.delete('by-dns.test')
     const from = node.output.length

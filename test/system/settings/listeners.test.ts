@@ -1,4 +1,4 @@
-// Whole nodes with lists of listeners, on IPv6.
+// Real nodes with lists of listeners, on IPv6.
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -48,7 +48,7 @@ describe('nodes with several listeners and IPv6', () => {
   const troop = async ({ configPath }: NodeProcess, ...words: string[]) =>
     (await promisify(execFile)(process.execPath, [troopProgram, ...words, '-c', configPath])).stdout
 
-  it('pass connections to the targets of a stream route, behind its guard', async () => {
+  it('pass connections to the targets of a stream route, after its security plugin', async () => {
     const port = portOf('stream_listen')
     await node.askGateway('POST', '/upstreams', { name: 'pool' })
     await node.askGateway('POST', '/upstreams/pool/targets', { target: new URL(group.upstream.url).host })
@@ -78,7 +78,7 @@ describe('nodes with several listeners and IPv6', () => {
     expect(await clientOf(node.proxy, headers)).to.equal('::1')
   })
 
-  it('name the client in X-Forwarded-For if the trusted peer has begun no list', async () => {
+  it('put the client in X-Forwarded-For if the trusted peer has not sent that header', async () => {
     const url = `http://127.0.0.1:${portOf('proxy_listen_2')}`
     const listOf = async (more = {}) => {
       const response = await fetch(url, { headers: { 'X-Real-IP': '192.0.2.9', ...more } })
@@ -128,7 +128,7 @@ describe('nodes with several listeners and IPv6', () => {
     expect(headers.get('x-troop-applied')).to.equal('2/2')
   })
 
-  it('are reached by commands, and have opened nothing that is off', async () => {
+  it('are reached by commands, and open no listener that is set to off', async () => {
     const { listeners } = JSON.parse(await troop(closed, 'status', '--json')).status
     expect(listeners).to.have.all.keys('cluster_listen', 'cluster_listen_rpc')
     expect(await troop(node, 'config', 'export')).to.include('name: echo')

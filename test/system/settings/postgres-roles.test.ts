@@ -79,7 +79,7 @@ describe('the Postgres role of a node', () => {
     return failures
   }
 
-  it('changes under writes, by a reload and by files, so that the former role can be dropped', async () => {
+  it('can be changed during writes, by a reload and by files, so that the previous role can be dropped', async () => {
     await addRotating(app)
     const [userFile, passwordFile] = [join(line.dir, 'user'), join(line.dir, 'password')]
     const writeFiles = (user: string) =>
@@ -125,7 +125,7 @@ describe('the Postgres role of a node', () => {
     expect(reloading.output).to.include('serves from its local copy')
   })
 
-  it('stays while the new one is refused, and changes even after the former one was dropped', async () => {
+  it('stays in use while Postgres rejects the new role, and changes even after the previous role was dropped', async () => {
     await addRotating(app)
     const node = await group.start(as(app))
     await node.configure(as(app2))

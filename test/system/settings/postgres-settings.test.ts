@@ -16,9 +16,9 @@ describe('nodes in schemas of their own, with secrets that rotate', () => {
   const user = `user_${systemRandom.hex(4)}`
   let group: NodeGroup
   let dir: string
-  /** Carries the nodes' connections to Postgres. */
+  /** Proxies the nodes' connections to Postgres. */
   let wire: TcpProxy
-  /** Reads its secrets from files. */
+  /** This node reads its secrets from files. */
   let blue: NodeProcess
   let green: NodeProcess
 

@@ -1,5 +1,5 @@
-// The released version 0.3.0 beside this one: it refuses to change a plugin whose row has a field that it
-// does not know.
+// The released version 0.3.0 alongside this version: it refuses to change a plugin whose row has a field that
+// it does not know.
 import { expect } from 'chai'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
@@ -11,7 +11,7 @@ const plugins = {
   opentelemetry: { traces_endpoint: 'http://127.0.0.1:1/v1/traces' },
 }
 
-describe('version 0.3.0 beside this one', () => {
+describe('version 0.3.0 in a cluster with this version', () => {
   let release: ReleasedCheckout
   let group: NodeGroup
   let older: NodeProcess
@@ -32,7 +32,7 @@ describe('version 0.3.0 beside this one', () => {
   })
 
   for (const [name, config] of Object.entries(plugins))
-    it(`changes ${name} after this version has written it with the defaults of its new fields`, async () => {
+    it(`can change ${name} after this version has written it with the defaults of its new fields`, async () => {
       const made = await current.askGateway('POST', '/plugins', { name, config })
       expect(made.status, made.text).to.equal(201)
       const changed = await older.askGateway('PATCH', `/plugins/${made.body.id}`, { enabled: false })

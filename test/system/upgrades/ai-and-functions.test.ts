@@ -1,4 +1,5 @@
-// The nine plugins that came with 0.7.0, and custom plugins with their names, beside a node of 0.6.0.
+// The nine plugins that were added in 0.7.0, and custom plugins with their names, in a cluster with a 0.6.0
+// node.
 import { mkdir, mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,7 +10,7 @@ import { type Launch, NodeProcess, patientCluster } from '../../support/node/nod
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { aiAndFunctionConfigs } from '../../support/plugins/ai-and-functions.ts'
 
-describe('the plugins for AI and cloud functions beside 0.6.0 @slow', () => {
+describe('the plugins for AI and cloud functions in a cluster with a 0.6.0 node @slow', () => {
   let resources: AsyncDisposableStack
   let group: NodeGroup
   let checkout: string
@@ -36,7 +37,7 @@ describe('the plugins for AI and cloud functions beside 0.6.0 @slow', () => {
     await node.ended()
   }
 
-  it('are refused while the old node runs, and keep it away while they exist', async () => {
+  it('are rejected while the old node runs, and prevent it from starting while they are configured', async () => {
     const old = await start({}, { checkout })
     const current = await start({}, {})
     const add = (name: string) =>
@@ -51,7 +52,7 @@ describe('the plugins for AI and cloud functions beside 0.6.0 @slow', () => {
     await old.launch()
   })
 
-  it('leave custom plugins of their names running and writable, also from KONG_PLUGINS', async () => {
+  it('leave custom plugins with the same names running and writable, also from KONG_PLUGINS', async () => {
     const dir = resources.use(await mkdtempDisposable(join(tmpdir(), 'troop-names-'))).path
     const names = Object.keys(configs)
     const custom_plugins = await Promise.all(names.map((name) => writePlugin(dir, name)))
@@ -72,7 +73,7 @@ describe('the plugins for AI and cloud functions beside 0.6.0 @slow', () => {
   })
 })
 
-/** Returns the folder of a plugin that answers with the status of its configuration. */
+/** Returns the folder of a plugin that responds with the status of its configuration. */
 async function writePlugin(dir: string, name: string): Promise<string> {
   const folder = join(dir, 'kong/plugins', name)
   const config = '{ type = "record", fields = { { status = { type = "number", default = 418 } } } }'

@@ -6,8 +6,8 @@ import { patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { chat, ScriptedModel } from '../../support/plugins/scripted-model.ts'
 
-describe('the fields of ai-budget beside 0.7.0 @slow', () => {
-  it('leave the old node its limit of 1,024 tokens, and never stop it from serving', async function () {
+describe('the fields of ai-budget in a cluster with a 0.7.0 node @slow', () => {
+  it("do not change the old node's output limit of 1,024 tokens, and never stop it from serving", async function () {
     await using resources = new AsyncDisposableStack()
     const { dir: checkout } = resources.adopt(await checkOutRelease(this, releases['0.7.0']), (made) =>
       made.remove(),

@@ -1,5 +1,5 @@
-// A datastore of version 0.2.0 with rows that this version can't run: they close what they concern, and are
-// named.
+// A datastore of version 0.2.0 with rows that this version can't run: the affected requests are rejected, and
+// the rows are reported.
 import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -52,28 +52,28 @@ describe('a datastore of 0.2.0 with rows that cannot run', () => {
     return (await promisify(execFile)(process.execPath, args)).stdout
   }
 
-  it('refuses the requests that a dead pattern could mean, and serves the other paths of its route', async () => {
+  it('rejects the requests that an unusable path regex could match, and serves the other paths of its route', async () => {
     expect(await statusOf('/shop/admin/users')).to.equal(503)
     expect(await statusOf('/shop/staff')).to.equal(401)
     expect(await statusOf('/shop/cart')).to.equal(200)
   })
 
-  it('lets a route with a negative regex_priority lose', async () => {
+  it('gives a route with a negative regex_priority the lower precedence', async () => {
     expect(await statusOf('/files/secret/1')).to.equal(401)
     expect(await statusOf('/files/other')).to.equal(200)
   })
 
-  it('lets nobody in by a reference that stands for a key, and others by their keys', async () => {
+  it('does not accept a vault reference as an API key, but accepts normal keys', async () => {
     const withKey = (apikey: string) => statusOf('/shop/staff', { headers: { apikey } })
     expect([await withKey('{vault://env/shop-key}'), await withKey('plain')]).to.deep.equal([401, 200])
   })
 
-  it('refuses the requests of routes and APIs whose plugin fails to load, and serves other APIs', async () => {
+  it('rejects the requests of routes and APIs whose plugin fails to load, and serves other APIs', async () => {
     expect([await statusOf('/gate'), await statusOf('/old-gate')]).to.deep.equal([503, 503])
     expect(await statusOf('/old-open')).to.equal(200)
   })
 
-  it('names the rows in the Admin API, the log, troop status, explain and the metrics', async () => {
+  it('reports these rows in the Admin API, the log, troop status, explain and the metrics', async () => {
     // The start waits only briefly for the check of the rows, whose findings all appear at once.
     await until(async () => (await problems()).length > 0)
     const found = await problems()
@@ -101,13 +101,13 @@ describe('a datastore of 0.2.0 with rows that cannot run', () => {
     expect(text).to.match(/^troop_certificate_expiry_timestamp_seconds\{entity="certificates".*\} \d{10}$/m)
   })
 
-  it('stays ready, and says in /ready what it lacks', async () => {
+  it('stays ready, and lists the problems in /ready', async () => {
     const { status, body } = await node.askGateway('GET', '/ready')
     expect(status).to.equal(200)
     expect(body).to.deep.include({ ready: true, missing_plugins: ['porter'] })
   })
 
-  it('serves again what is corrected, deleted, or has its plugin after a reload', async () => {
+  it('serves again once a row is corrected or deleted, or a reload adds its plugin', async () => {
     expect(
       (await node.askGateway('PATCH', '/routes/admin', { paths: ['~/shop/admin/[^/]+$'] })).status,
     ).to.equal(200)

@@ -1,10 +1,10 @@
-// The released version 0.4.0 and data planes: 0.4.0 would take them for members of the mesh.
+// The released version 0.4.0 and data planes: 0.4.0 would mistake them for members of the mesh.
 import { expect } from 'chai'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { nameOf, RemotePlanes, untilCurrent, writeToAll } from '../../support/node/remote-planes.ts'
 
-describe('data planes beside version 0.4.0', () => {
+describe('data planes in a cluster with version 0.4.0', () => {
   it('wait until that version has left, and keep it from starting until they have left', async function () {
     await using resources = new AsyncDisposableStack()
     const release = resources.adopt(await checkOutRelease(this, releases['0.4.0']), (made) => made.remove())

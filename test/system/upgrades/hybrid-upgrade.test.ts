@@ -57,7 +57,7 @@ describe('an upgrade of control planes and data planes from 0.5.0', () => {
   })
   after(() => resources.disposeAsync())
 
-  it('updates the first control plane, and a revocation through either names each node that lacks it', () =>
+  it('updates the first control plane, and a revocation through either lists each node that lacks it as lagging', () =>
     underTraffic(dataPlanes, async () => {
       await update(controlPlanes[0])
       // A data plane may be unable to read the log for as long as its control plane has 0.5.0 too.
@@ -82,7 +82,7 @@ describe('an upgrade of control planes and data planes from 0.5.0', () => {
     underTraffic(dataPlanes, async () => {
       const outputs = dataPlanes.map(({ output }) => output.length)
       for (const tap of taps) tap.sent = ''
-      // The limit is whole for one row count in three, so one of two rounds has a fraction.
+      // The limit is an integer for one row count in three, so one of two rounds has a fraction.
       for (let round = 0; round < 2; round++) {
         const key = await takeCachedKey()
         // Control planes that start after a change do not have it in memory.
@@ -97,7 +97,7 @@ describe('an upgrade of control planes and data planes from 0.5.0', () => {
       await expectWhole()
     }))
 
-  it('stores a plugin although the old data planes announce none, and they run it', async () => {
+  it('stores a plugin although the old data planes announce no plugins, and they run it', async () => {
     await writeToAll(controlPlanes[0], 'POST /plugins', {
       name: 'correlation-id',
       config: { header_name: 'X-Trace', echo_downstream: true },

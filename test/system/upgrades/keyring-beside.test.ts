@@ -1,4 +1,4 @@
-// The released version 0.4.0 and this one: 0.4.0 cannot open sealed values.
+// The released version 0.4.0 and this one: 0.4.0 cannot decrypt the values that the keyring encrypts.
 import { expect } from 'chai'
 import { adminClientOf } from '../../support/admin/users.ts'
 import { testKey } from '../../support/node/keyring.ts'
@@ -6,8 +6,8 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 
-describe('a keyring beside version 0.4.0', () => {
-  it('seals nothing while that version runs, and keeps it from starting afterwards', async function () {
+describe('a keyring in a cluster with version 0.4.0', () => {
+  it('encrypts nothing while that version runs, and keeps it from starting afterwards', async function () {
     await using resources = new AsyncDisposableStack()
     const release = resources.adopt(await checkOutRelease(this, releases['0.4.0']), (made) => made.remove())
     const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())

@@ -57,7 +57,7 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
       }
       if (versions[0] !== versions[1]) await expectVerified(nodes[0])
       expect([...(await traffic.stop()).values()].map(Object.keys)).to.deep.equal([['200'], ['401']])
-      // Its global plugins would refuse the traffic.
+      // Its global plugins would reject the traffic.
       if (versions[index] === version) await expectNewFields(nodes[index], versions[1 - index] === version)
     })
 

@@ -57,7 +57,7 @@ const randomRequest = fc.record({
 
 const [rounds, requestsPerRound] = [6, 50]
 
-describe('log records beside version 0.5.0', () => {
+describe('log records compared with those of version 0.5.0', () => {
   const resources = new AsyncDisposableStack()
   let older: NodeProcess
   let newer: NodeProcess
@@ -114,7 +114,7 @@ describe('log records beside version 0.5.0', () => {
       await write('PATCH', '/routes/plain', { tags: [`é${round}`] })
       await write('PATCH', '/services/shop', { retries: round })
     }
-    const [expected, lines] = [normalLinesOf(older), normalLinesOf(newer)]
+    const [expected, lines] = [normalizedLinesOf(older), normalizedLinesOf(newer)]
     for (const [i, line] of lines.entries()) expect(line).to.equal(expected[i])
     for (const seen of ['"status":401', '"status":404', '"correlation_id":"REDACTED"', '"é5"', 'Zoë', 'é€'])
       expect(lines.join()).to.include(seen)
@@ -160,7 +160,7 @@ const requestIds = /"[\da-f]{32}"|(?<="(?:x-id|correlation_id)":)"[\da-f-]{36}"/
 const responseSize = /[1-9]\d*(?=\},"latencies")/
 
 /** Edits the text, since parsing it would hide the order of members and their escapes. */
-function normalLinesOf(node: NodeProcess): string[] {
+function normalizedLinesOf(node: NodeProcess): string[] {
   return linesOf(node)
     .map((line) => line.replace(varyingNumbers, '$1…').replace(varyingHeaders, '$1…'))
     .map((line) => line.replace(requestIds, '…').replace(responseSize, '…'))

@@ -9,7 +9,7 @@ import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-describe('version 0.1.0 beside this one', () => {
+describe('version 0.1.0 in a cluster with this version', () => {
   let release: ReleasedCheckout
   let group: NodeGroup
   /** This version, then 0.1.0. */
@@ -58,7 +58,7 @@ describe('version 0.1.0 beside this one', () => {
   }
   const statuses = (path: string) => Promise.all(nodes.map(async (node) => (await node.call(path)).status))
 
-  it('lists the older node as one that answers, and names it where it lacks the data', async () => {
+  it('is listed as a responding node, and is reported wherever it cannot provide the data', async () => {
     const read = async (path: string) => (await (nodes[0] as NodeProcess).askGateway('GET', path)).body
     await until(async () => (await read('/cluster')).data.every(({ answers }: JsonObject) => answers))
     const { data, node } = await read('/cluster')
@@ -94,7 +94,7 @@ describe('version 0.1.0 beside this one', () => {
     expect(records.map(({ name }) => name)).to.deep.equal(['0001_notes', '0002_notes'])
   })
 
-  it('prevents the first service until it is removed, also after a crash', async () => {
+  it('blocks the creation of the first service until its node is removed, even after a crash', async () => {
     const [current, older] = nodes
     const [{ name }] = await group.database.query(`select name from nodes where version = '0.1.0'`)
     const addService = () =>
@@ -113,7 +113,7 @@ describe('version 0.1.0 beside this one', () => {
     expect(status, text).to.equal(201)
   })
 
-  it('refuses to start while there is a service, with the reason, and starts again after the last one is gone', async () => {
+  it('refuses to start while there is a service, with the reason, and starts again after the last one is deleted', async () => {
     const [current, older] = nodes
     const outcome = await older.launch().catch(String)
     expect(outcome).to.include(

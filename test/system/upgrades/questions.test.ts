@@ -1,4 +1,4 @@
-// The questions between nodes, from the last release to this version and back. The asking node has no proxy,
+// The queries between nodes, from the last release to this version and back. The querying node has no proxy,
 // so each fact about traffic must come from the node of the other version.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
@@ -14,7 +14,7 @@ import { eventually, until } from '../../support/wait.ts'
 const withProxy = { proxy_listen: '127.0.0.1:0' }
 
 for (const direction of ['to', 'from'])
-  describe(`the questions ${direction} a node of ${lastRelease.version}`, () => {
+  describe(`cluster queries ${direction} a node of ${lastRelease.version}`, () => {
     const resources = new AsyncDisposableStack()
     let planes: Planes
     let asker: NodeProcess
@@ -67,7 +67,7 @@ for (const direction of ['to', 'from'])
       })
     })
 
-    it('show a refused request, live and afterwards', async () => {
+    it('show a rejected request, live and afterwards', async () => {
       const tail = await EventClient.open(`${asker.gatewayAdmin}/cluster/requests`)
       resources.defer(() => tail.cut())
       await until(() => tail.events.some(({ name }) => name === 'ready'))
@@ -124,7 +124,7 @@ for (const direction of ['to', 'from'])
       expect(body).to.deep.equal({ message: 'log level: debug' })
     })
 
-    it('mark a target, report its health, and hand the mark to a node that starts', async () => {
+    it("override a target's health, report it, and pass the override to a node that starts", async () => {
       await write('PUT', `/upstreams/pool/targets/${target}/unhealthy`)
       expect((await other.call('/shop')).status).to.equal(503)
       expect((await read('/upstreams/pool/health')).data[0]).to.include({ health: 'UNHEALTHY' })

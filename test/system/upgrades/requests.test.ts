@@ -1,4 +1,4 @@
-// Failed and live requests beside a node of 0.4.0, a frozen node and a viewer's node that dies.
+// Failed and live requests in a cluster with a 0.4.0 node, a frozen node and a viewer's node that dies.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { EventClient } from '../../support/admin/event-client.ts'
@@ -7,7 +7,7 @@ import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-describe('requests beside version 0.4.0', () => {
+describe('request reports in a cluster with version 0.4.0', () => {
   const resources = new AsyncDisposableStack()
   let older: NodeProcess
   let asked: NodeProcess
@@ -44,7 +44,7 @@ describe('requests beside version 0.4.0', () => {
   })
   after(() => resources.disposeAsync())
 
-  it('are found by their id on each version, whichever has refused them', async () => {
+  it('find a request by its id on each version, whichever version rejected it', async () => {
     const idAt = async (node: NodeProcess) => (await node.call('/none')).headers.get('x-kong-request-id')
     await other.askGateway('POST', '/routes', { paths: ['/other'] })
     await eventually(async () => expect(await idAt(older)).to.be.a('string'))
@@ -55,7 +55,7 @@ describe('requests beside version 0.4.0', () => {
     expect((await read(older, '/cluster/refusals')).data.map(({ id }: JsonObject) => id)).to.include(newId)
   })
 
-  it('are streamed while the older node and a frozen one are named', async () => {
+  it('stream live requests, and list the older node and a frozen node as missing', async () => {
     const tail = await watch(asked)
     await hears(tail, older, { state: 'old' })
     await until(() => tail.events.some(({ name }) => name === 'ready'))
@@ -69,7 +69,7 @@ describe('requests beside version 0.4.0', () => {
     await hears(tail, other, { uri: '/afterwards' })
   })
 
-  it('are no longer watched for the viewers of a node that was killed', async () => {
+  it('stop watching requests for the viewers of a node that was killed', async () => {
     const ofOther = `node=${names.get(other)}`
     const fill = (node: NodeProcess, count: number) =>
       Promise.all(Array.from({ length: count }, () => watch(node, ofOther)))

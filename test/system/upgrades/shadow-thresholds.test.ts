@@ -1,4 +1,5 @@
-// Shadow runs of changed targets, beside a node of 0.7.0, which knows no health thresholds in a run.
+// Shadow runs of changed targets, in a cluster with a 0.7.0 node, which does not check health thresholds in a
+// run.
 import { expect } from 'chai'
 import { shadowReport } from '../../../src/reports/shadow-report.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -6,7 +7,7 @@ import type { NodeProcess } from '../../support/node/node-process.ts'
 import { untilAllNodesCounted } from '../../support/node/recovery.ts'
 import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
 
-describe('a shadow run beside 0.7.0', () => {
+describe('a shadow run in a cluster with a 0.7.0 node', () => {
   let release: ReleasedCheckout
   let group: NodeGroup
   let old: NodeProcess
@@ -49,7 +50,7 @@ describe('a shadow run beside 0.7.0', () => {
     expect(await reasons(old, node, 0, 0)).to.equal('requests')
   })
 
-  it('passes another weight, unless the older node would have to check a threshold', async () => {
+  it('passes a changed weight, unless the older node would have to check a threshold', async () => {
     expect(await reasons(node, old, 0, 50)).to.equal('')
     expect(await reasons(old, node, 60, 50)).to.equal('')
     expect(await reasons(node, node, 60, 50)).to.equal('')

@@ -1,4 +1,5 @@
-// Sponsored starts in a cluster that still has nodes of 0.7.0. The tests build on each other.
+// Sponsored starts (a control plane vouches for a new data plane during an outage) in a cluster that still
+// has nodes of 0.7.0. The tests build on each other.
 import { expect } from 'chai'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
@@ -9,7 +10,7 @@ import { checkOutRelease, releases } from '../../support/node/released-checkout.
 import { applyToAll, untilCurrent, untilResumable } from '../../support/node/remote-planes.ts'
 import { expectWaiting } from '../../support/node/sponsoring.ts'
 
-describe('a new data plane beside nodes of 0.7.0, while Postgres is down', () => {
+describe('a new data plane in a cluster with 0.7.0 nodes, while Postgres is down', () => {
   const resources = new AsyncDisposableStack()
   let server: TestServer
   let planes: Planes
@@ -35,13 +36,13 @@ describe('a new data plane beside nodes of 0.7.0, while Postgres is down', () =>
   })
   after(() => resources.disposeAsync())
 
-  it('says why an old control plane cannot sponsor it', async () => {
+  it('reports why an old control plane cannot sponsor (vouch for) it', async () => {
     const status_listen = await freeAddress()
     const node = await planes.prepareDataPlane([old], { status_listen })
     await expectWaiting(node, status_listen, 'it runs a version older than 0.8.0')
   })
 
-  it('finds the control plane that can, and is later counted by the old one', async () => {
+  it('finds a control plane that can sponsor it, and is later counted by the old one', async () => {
     const node = await planes.startDataPlane([old, current])
     const statuses = () =>
       Promise.all([node, oldDataPlane].map(async (one) => (await one.call('/?apikey=revoked')).status))
@@ -59,7 +60,7 @@ describe('a new data plane beside nodes of 0.7.0, while Postgres is down', () =>
     const link = resources.adopt(await TcpProxy.to('127.0.0.1', port), (made) => made.stop())
     link.cut()
     link.isolate()
-    // A node that asks for a sponsor would move on after the refusal.
+    // A node that asks for a sponsor would move on after the rejection.
     const cluster = { start_without_postgres: 'never' }
     const node = await planes.prepareDataPlane([old, `127.0.0.1:${link.port}`], { cluster })
     const launched = node.launch()

@@ -1,5 +1,5 @@
 // A budget of 0.7.0 keeps its count through a rolling upgrade and a rollback. Usage can be corrected
-// beside a node on 0.8.0.
+// in a cluster with a node on 0.8.0.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -12,7 +12,7 @@ import { eventually, until } from '../../support/wait.ts'
 
 const policies = ['cluster', 'redis']
 
-describe('token budgets beside 0.7.0 @slow', () => {
+describe('token budgets in a cluster with a 0.7.0 node @slow', () => {
   it('keep their counts in Postgres and in Redis', async function () {
     const program = requireProgram(this, 'redis-server')
     await using resources = new AsyncDisposableStack()
@@ -73,8 +73,8 @@ describe('token budgets beside 0.7.0 @slow', () => {
   })
 })
 
-describe("a caller's usage beside 0.8.0 @slow", () => {
-  it('is corrected through either node, and the old node is named', async function () {
+describe("a caller's usage in a cluster with a 0.8.0 node @slow", () => {
+  it('is corrected through either node, and the old node is listed in the response', async function () {
     await using resources = new AsyncDisposableStack()
     const release = resources.adopt(await checkOutRelease(this, releases['0.8.0']), (made) => made.remove())
     const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())

@@ -1,4 +1,5 @@
-// Vault references in request-transformer beside a node of 0.7.0, which would send them as they are written.
+// Vault references in request-transformer in a cluster with a 0.7.0 node, which would send them as they are
+// written.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { testKey } from '../../support/node/keyring.ts'
@@ -10,9 +11,9 @@ const env = { TOKEN: 'first', OTHER: 'second' }
 const key = testKey('references')
 const adding = (name: string) => ({ add: { headers: [`Authorization:Bearer {vault://env/${name}}`] } })
 
-describe('vault references in request-transformer beside 0.7.0 @slow', () => {
+describe('vault references in request-transformer in a cluster with a 0.7.0 node @slow', () => {
   for (const isSealed of [false, true])
-    it(`are refused unless they exist, and keep the old node away${isSealed ? ', also if sealed' : ''}`, async function () {
+    it(`are rejected unless they already exist, and prevent the old node from starting${isSealed ? ', even if encrypted' : ''}`, async function () {
       await using resources = new AsyncDisposableStack()
       const { dir } = resources.adopt(await checkOutRelease(this, releases['0.7.0']), (made) => made.remove())
       const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())

@@ -1,11 +1,11 @@
-// The released version 0.4.0 and this one: 0.4.0 knows no users.
+// The released version 0.4.0 and this one: 0.4.0 has no Admin API users.
 import { expect } from 'chai'
 import { addUser, adminClientOf, emergencyToken, withUsers } from '../../support/admin/users.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 
-describe('users beside version 0.4.0', () => {
+describe('Admin API users in a cluster with version 0.4.0', () => {
   const resources = new AsyncDisposableStack()
   let group: NodeGroup
   let older: NodeProcess
@@ -26,7 +26,7 @@ describe('users beside version 0.4.0', () => {
   })
   after(() => resources.disposeAsync())
 
-  it('need no new grant for nodes and backups, and are closed to roles with some tables', async () => {
+  it('need no new Postgres grant for nodes and backups, and are not readable by roles that have only some tables', async () => {
     const rightsOf = async (role: string) => {
       const query = `select has_table_privilege($1, 'gateway_rbac_users', 'select') as table,
         has_table_privilege($1, 'administrators', 'select') as view,
@@ -38,7 +38,7 @@ describe('users beside version 0.4.0', () => {
     expect(await rightsOf('pg_read_all_stats')).to.deep.equal({ table: false, view: false, writes: false })
   })
 
-  it('are refused while it is registered, and keep it from starting until the last one is gone', async () => {
+  it('cannot be created while a 0.4.0 node is registered, and keep it from starting until the last user is deleted', async () => {
     const root = adminClientOf(current, emergencyToken)
     expect((await root('POST /rbac/users', { name: 'anna' })).text).to.include('cannot serve a user')
     older.signal('SIGTERM')

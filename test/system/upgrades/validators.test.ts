@@ -1,4 +1,4 @@
-// The validators beside a node on 0.8.0, which lacks them.
+// The validators in a cluster with a node on 0.8.0, which lacks them.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -17,8 +17,8 @@ const namesake = `import { definePlugin } from 'troop'
     phases: { access: () => ({ status: 418 }) },
   })`
 
-describe('the validators beside 0.8.0 @slow', () => {
-  it('are rejected until it has stopped, and then keep it away, unlike a custom plugin', async function () {
+describe('the validators in a cluster with a 0.8.0 node @slow', () => {
+  it('are rejected until the old node has stopped, and then prevent it from starting, unlike a custom plugin', async function () {
     await using resources = new AsyncDisposableStack()
     const { dir } = resources.adopt(await checkOutRelease(this, releases['0.8.0']), (made) => made.remove())
     const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())

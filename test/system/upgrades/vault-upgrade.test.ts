@@ -1,4 +1,5 @@
-// The released version 0.2.0 beside this one: it would take a reference to a vault for the secret itself.
+// The released version 0.2.0 alongside this version: it would mistake a vault reference for the secret
+// itself.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -8,7 +9,7 @@ import { signedToken } from '../../support/plugins/token.ts'
 
 const reference = '{vault://env/shop-secret}'
 
-describe('version 0.2.0 beside this one', () => {
+describe('version 0.2.0 in a cluster with this version', () => {
   let release: ReleasedCheckout
   let group: NodeGroup
   let older: NodeProcess
@@ -72,7 +73,7 @@ consumers:
     for (const node of [older, current]) expect((await node.call(path)).status).to.equal(200)
   })
 
-  it('has its datastore migrated with a reference in it, and restarts afterwards', async () => {
+  it('has its datastore migrated with a vault reference in it, and restarts afterwards', async () => {
     expect([await statusOf('stored', 'sesame'), await statusOf('stored', reference)]).to.deep.equal([
       200, 401,
     ])
@@ -81,7 +82,7 @@ consumers:
     await write(older, 'POST', '/consumers/bob/jwt', { key: 'plain', secret: 'plain' })
   })
 
-  it('prevents a new reference, through either node and by a file', async () => {
+  it('prevents a new vault reference from being written, through either node or by a file', async () => {
     const [{ name }] = await group.database.query(`select name from nodes where version = '0.2.0'`)
     for (const { status, text } of [
       await current.askGateway('POST', '/consumers/bob/hmac-auth', { username: 'bobs', secret: reference }),
@@ -94,7 +95,7 @@ consumers:
     }
   })
 
-  it('refuses to start after the first new reference, and starts again once the last one is gone', async () => {
+  it('refuses to start after the first new vault reference, and starts again once the last one is deleted', async () => {
     await stopOlder()
     const { status, text } = await apply()
     expect(status, text).to.equal(200)

@@ -20,7 +20,7 @@ export class Caller {
     this.#grpc = new grpc.Client(new URL(node.proxy).host, grpc.credentials.createInsecure(), options)
   }
 
-  /** Resolves with the address of the server that has answered. Rejects if the request fails. */
+  /** Resolves with the address of the server that has responded. Rejects if the request fails. */
   async call(protocol: Protocol, pool: string): Promise<string> {
     const answer = await this.#send(protocol, pool).catch(String)
     expect(answer, `${protocol} to ${pool} through ${this.name}: ${answer}`).to.match(/^[\d.]+$/)

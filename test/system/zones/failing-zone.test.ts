@@ -1,4 +1,4 @@
-// A node whose near servers begin to answer 503 or to hang, without health checks.
+// A node whose same-zone servers begin to return 503 or to hang, without health checks.
 import { expect } from 'chai'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -31,7 +31,7 @@ describe('a node whose zone fails without health checks', () => {
     await Promise.all([near?.stop(), far?.stop()])
   })
 
-  /** Returns how many of 40 POSTs a side has served. */
+  /** Returns how many of 40 POSTs the local or the remote zone has served. */
   async function servedBy(side: string): Promise<number> {
     const answers = await Promise.all(Array.from({ length: 40 }, () => node.call('/', { method: 'POST' })))
     return answers.filter(({ text }) => text === side).length
@@ -42,14 +42,14 @@ describe('a node whose zone fails without health checks', () => {
     hangs: () => undefined,
   }
   for (const [fault, answer] of Object.entries(faults))
-    it(`sends its requests far while the zone ${fault}, and then takes them back`, async () => {
+    it(`sends its requests to the other zone while its own zone ${fault}, and returns to it afterwards`, async () => {
       near.answer = answer
       await until(async () => (await servedBy('far')) >= 38)
       near.answer = (_, response) => void response.end('near')
       await until(async () => (await servedBy('near')) === 40)
     })
 
-  it('names a zone without targets and a misspelt tag', async () => {
+  it('reports a zone without targets and a misspelt tag', async () => {
     await node.askGateway('PUT', '/upstreams/distant', { tags: ['prefer-same-zone'] })
     await node.askGateway('POST', '/upstreams/distant/targets', {
       target: new URL(far.url).host,

@@ -31,7 +31,7 @@ describe('the guide for two datacenters', () => {
   })
   after(() => resources.release())
 
-  it('gives the output of the page, and leaves a standby with the change from the cut', async () => {
+  it('gives the output of the page, and leaves a Postgres standby that has the change made during the network cut', async () => {
     const [introduction, ...passages] = readPage('two-datacenters.md').split(/\*\*On (?=ams|fra|both)/)
     expect(introduction).not.to.include('```')
     for (const passage of passages) {
@@ -46,7 +46,7 @@ describe('the guide for two datacenters', () => {
     )
   })
 
-  /** @param version  of Postgres */
+  /** @param version  the Postgres version */
   async function startMachine(zone: Zone, version: string): Promise<{ pid: string; reader: Reader }> {
     const dir = await mkdtemp(join(tmpdir(), `troop-${zone}-`))
     resources.defer(dir, () => rm(dir, { recursive: true, force: true }))
@@ -74,7 +74,7 @@ describe('the guide for two datacenters', () => {
       configure: (settings) => writeFile(env.TROOP_CONFIG, stringify(settings)),
     })
     for (const folder of ownFolders) await reader.run(`mount -n -t tmpfs tmpfs ${folder}`)
-    // Shared memory of System V ends with the namespaces, while files in /dev/shm would stay.
+    // System V shared memory is freed with the namespaces, while files in /dev/shm would stay.
     await reader.run(`pg_createcluster ${version} main --start -o dynamic_shared_memory_type=sysv`)
     return { pid, reader }
   }

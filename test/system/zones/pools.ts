@@ -10,7 +10,7 @@ export type Protocol = (typeof protocols)[number]
 export const algorithms = ['round-robin', 'least-connections', 'latency']
 export const uncheckedPools = algorithms.map((algorithm) => `unchecked-${algorithm}`)
 
-/** The standby is near for the nodes in ams, which must still prefer the far primaries. */
+/** The standby is in the same zone as the nodes in ams, which must still prefer the remote primaries. */
 export const standby = addressIn('ams', '9.1')
 
 /** The time after which an unchecked pool gives up on a silent server. */

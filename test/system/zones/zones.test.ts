@@ -27,7 +27,10 @@ import {
   uncheckedPools,
 } from './pools.ts'
 
-/** The percentage that stays, by the number of stopped near servers: Envoy's 1.4 × available ÷ all. */
+/**
+ * The percentage of requests that stays in the zone, by the number of stopped local servers: Envoy's 1.4 ×
+ * available ÷ all.
+ */
 const nearPercentages = new Map([
   [2, 100],
   [4, 70],
@@ -35,7 +38,7 @@ const nearPercentages = new Map([
   [8, 0],
 ])
 
-describe('two zones', () => {
+describe('zone-aware balancing across two zones', () => {
   const resources = new CleanupStack()
   let sites: TwoZones
   let ams: NodeProcess
@@ -64,7 +67,7 @@ describe('two zones', () => {
   beforeEach(restoreServers)
   after(() => resources.release())
 
-  it('sends half of the requests over the slow link for an upstream without the tag', async () => {
+  it('sends half of the requests over the slow link for an upstream without the zone tag', async () => {
     const answered: string[] = []
     for (const _ of allServers) {
       const startMs = systemClock.monotonic()
@@ -75,11 +78,11 @@ describe('two zones', () => {
     expect(answered).to.have.members(allServers)
   })
 
-  it('lets no request cross while all servers are up, also for one name with sixteen addresses', async () => {
+  it('sends no request to the other zone while all servers are up, also for one name with sixteen addresses', async () => {
     await expectNoCrossing([...algorithms, 'named'])
   })
 
-  it('spreads the requests over all near servers', async () => {
+  it('spreads the requests over all servers in its own zone', async () => {
     for (const pool of ['round-robin', 'named']) {
       const answers = await times(8, () => fra.call(`/http.${pool}`))
       expect(
@@ -89,9 +92,9 @@ describe('two zones', () => {
     }
   })
 
-  it('fails no request while the near servers stop one by one, and keeps 100, 70, 17.5 and 0 %', async () => {
+  it('fails no request while the local servers stop one by one, and keeps 100%, 70%, 17.5% and 0% in the zone', async () => {
     for (let stopped = 1; stopped <= serversIn.ams.length; stopped++) {
-      // Only HTTP is under way during a stop: no proxy may repeat a call or a connection that breaks off.
+      // Only HTTP is under way during a stop: no proxy may repeat a call or a connection that is aborted.
       const running = [standby, ...serversIn.ams.slice(stopped)]
       await Promise.all([
         sample(inAms, algorithms, 20, ['http']),
@@ -110,7 +113,7 @@ describe('two zones', () => {
     expectOnly(serversIn.fra, await sample(inFra, algorithms, 16))
   })
 
-  it('serves each request at its second attempt if the near zone drops all packets, without checks', async () => {
+  it('serves each request at its second attempt if the local zone drops all packets, without health checks', async () => {
     // A gRPC call on a connection that falls silent may have been processed. So only HTTP has open ones.
     await sites.servers.ams.runOnly([])
     await sites.servers.ams.runOnly(serversIn.ams)
@@ -124,7 +127,7 @@ describe('two zones', () => {
     expect(systemClock.monotonic() - startMs).to.be.at.least(timeoutMs)
   })
 
-  it('uses the standby while both zones are down, and lets nothing cross when they return', async () => {
+  it('uses the standby while both zones are down, and sends no request to the other zone when they return', async () => {
     await Promise.all([sites.servers.ams.runOnly([standby]), sites.servers.fra.runOnly([])])
     await untilUnhealthy(allServers)
     expectOnly([standby], await sample([...inAms, ...inFra], algorithms, 4))
@@ -132,7 +135,7 @@ describe('two zones', () => {
     await expectNoCrossing(algorithms)
   })
 
-  it('sends a cookie to the same server from both zones', async () => {
+  it('sends requests with the same cookie to the same server from both zones', async () => {
     const servers = await times(48, async (i) => {
       const headers = { cookie: `server=client-${i}` }
       const answers = await Promise.all(
@@ -146,7 +149,7 @@ describe('two zones', () => {
     expectShareInAms({ way: 'cookies', servers }, 0.5)
   })
 
-  it('invalidates a cached response in both zones before it answers a write', async () => {
+  it('invalidates a cached response in both zones before it responds to a write', async () => {
     const plugins = [{ name: 'proxy-cache', config: { strategy: 'memory', invalidation: 'cluster' } }]
     await applyToAll(ams, {
       services: [{ name: 'cached', host: 'round-robin', routes: [{ paths: ['/cached'] }], plugins }],
@@ -171,7 +174,7 @@ describe('two zones', () => {
     await writeToAll(ams, `DELETE /plugins/${id}`)
   })
 
-  it("lets a target's tag win over the ranges, also after deck dump and deck sync", async function () {
+  it("lets a target's zone tag override the address ranges, also after deck dump and deck sync", async function () {
     const program = requireProgram(this, 'deck')
     const deck = (...words: string[]) => runProgram(program, ...words, '--kong-addr', ams.gatewayAdmin)
     const [taggedFra, taggedAms] = [String(serversIn.ams[0]), String(serversIn.fra[0])]
@@ -193,7 +196,7 @@ describe('two zones', () => {
     expectOnly([taggedFra], await sample(inFra, ['swapped'], 8, ['http']))
   })
 
-  it('runs beside a node of 0.5.0, which uses all targets evenly and keeps the tag', async function () {
+  it('runs in a cluster with a 0.5.0 node, which uses all targets evenly and keeps the tag', async function () {
     const release = await checkOutRelease(this, releases['0.5.0'])
     resources.defer('release', () => release.remove())
     const older = await sites.startNode('ams', {}, { checkout: release.dir })
@@ -211,7 +214,7 @@ describe('two zones', () => {
     await untilUnhealthy([])
   }
 
-  /** Waits until the health checks of all nodes have taken out these servers, and no others. */
+  /** Waits until the health checks of all nodes have marked exactly these servers as unhealthy. */
   async function untilUnhealthy(servers: readonly string[]): Promise<void> {
     for (const pool of algorithms) {
       const { id } = (await ams.askGateway('GET', `/upstreams/${pool}`)).body
@@ -232,13 +235,13 @@ describe('two zones', () => {
 })
 
 interface Sample {
-  /** Names the protocol, the pool and the node. */
+  /** A label with the protocol, the pool and the node. */
   readonly way: string
   /** The server of each request. */
   readonly servers: readonly string[]
 }
 
-/** Sends so many requests for each caller, pool and protocol, up to 16 at once. Each must succeed. */
+/** Sends this many requests for each caller, pool and protocol, up to 16 at once. Each must succeed. */
 function sample(
   callers: readonly Caller[],
   pools: readonly string[],

@@ -92,7 +92,7 @@ describeWithKeyring('callers without a credential', (keyring_keys) => {
   })
   after(() => group?.remove())
 
-  /** A service can answer by the headers that name the consumer, so these count too. */
+  /** A service can vary its response by the headers that identify the consumer, so these count too. */
   async function callDoor(name: string) {
     const { status, body } = await node.call(`/${name}`)
     const identity = Object.entries(body?.headers ?? {}).filter(([header]) => header.includes('consumer'))
@@ -116,7 +116,7 @@ describeWithKeyring('callers without a credential', (keyring_keys) => {
     expect(accepted).to.have.length.above(20)
   })
 
-  it('keep their consumer, and the refusal names the plugin', async () => {
+  it('keep their anonymous consumer: a change to it is rejected with the name of the plugin', async () => {
     const { status, text } = await portal('PATCH /consumers/nobody', { username: 'x' })
     expect([status, text.includes('key-auth')], text).to.deep.equal([403, true])
   })

@@ -25,7 +25,7 @@ const consumers = (prefix: string, length: number) => ({
   consumers: Array.from({ length }, (_, i) => ({ username: `${prefix}-${i}` })),
 })
 
-describe('a user on three nodes', () => {
+describe('an Admin API user on three nodes', () => {
   let group: NodeGroup
   let wire: TcpProxy
   let nodes: [NodeProcess, NodeProcess, NodeProcess]
@@ -66,7 +66,7 @@ describe('a user on three nodes', () => {
     await wire?.stop()
   })
 
-  it('works everywhere once it is added, and nowhere once it is removed, disabled or without its role', async () => {
+  it('is accepted on every node once it is added, and on none once it is removed, disabled or without its role', async () => {
     for (let i = 0; i < 60; i++) {
       const token = await addUser(nodes[i % 3] as NodeProcess, `u${i}`, 'admin')
       expect(statusesOf(await everywhere(token))).to.deep.equal([200, 200, 200])
@@ -78,7 +78,7 @@ describe('a user on three nodes', () => {
     }
   })
 
-  it('cannot put off its revocation by writing, and has no event after it', async () => {
+  it('cannot delay its revocation by writing, and has no event after it', async () => {
     for (let round = 0; round < 5; round++) {
       const name = `busy-${round}`
       const token = await addUser(nodes[0], name, 'admin')
@@ -104,7 +104,7 @@ describe('a user on three nodes', () => {
     ['the node', 3],
     ['a process of its own', 3000],
   ] as const) {
-    it(`commits nothing of an apply that runs in ${place} during its revocation`, async () => {
+    it(`commits no part of an apply that runs in ${place} during its revocation`, async () => {
       const name = `deploy-${rows}`
       const token = await addUser(nodes[0], name, 'admin')
       await using releases = new AsyncDisposableStack()
@@ -128,7 +128,7 @@ describe('a user on three nodes', () => {
     })
   }
 
-  it('loses its streams and its unfinished requests, while those of others go on', async () => {
+  it('loses its streams and its unfinished requests, while those of other users continue', async () => {
     const [leaver, stayer] = [
       await addUser(nodes[0], 'leaver', 'admin'),
       await addUser(nodes[0], 'stayer', 'admin'),
@@ -161,13 +161,14 @@ describe('a user on three nodes', () => {
     kept.cut()
   })
 
-  it('gets nothing of a read that waits during its revocation', async () => {
+  it('gets no data from a read that is waiting when the user is revoked', async () => {
     const token = await addUser(nodes[0], 'patient', 'admin')
     const stream = await EventClient.open(`${nodes[1].gatewayAdmin}/cluster/events`, tokenHeader(token))
     await using releases = new AsyncDisposableStack()
     const holder = releases.adopt(new pg.Client({ ...group.database }), (client) => client.end())
     await holder.connect()
-    // A table of Kong 0.8, since the deletion of a user reads the others for the version that they require.
+    // A table of Kong 0.8, since the deletion of a user reads the other tables to find the version that they
+    // require.
     await holder.query('begin; lock table consumers')
     const read = adminClientOf(nodes[1], token, 'ask')('GET /consumers/newcomer')
     const waiting = `select from pg_locks where relation = 'consumers'::regclass and not granted`
@@ -183,7 +184,7 @@ describe('a user on three nodes', () => {
     expect([status, text.includes('newcomer')]).to.deep.equal([401, false])
   })
 
-  it('loses its stream if SQL deletes it among many', async () => {
+  it('loses its stream if SQL deletes the user in a bulk delete', async () => {
     const token = await addUser(nodes[0], 'many-0', 'read-only')
     await group.database.query(
       `insert into gateway_rbac_users (name, token_hash) select 'many-' || n, n from generate_series(1, 150) n`,
@@ -194,7 +195,7 @@ describe('a user on three nodes', () => {
     expect(stream.text).not.to.contain('"operation":"delete"')
   })
 
-  it('expires everywhere with its streams, and leaves its name free', async () => {
+  it('expires on every node, loses its streams, and frees its name', async () => {
     const token = await addUser(nodes[0], 'job', 'admin', { ttl: 1000 })
     const stream = await EventClient.open(`${nodes[1].gatewayAdmin}/cluster/events`, tokenHeader(token))
     await revoke('PATCH /rbac/users/job', { ttl: 1 })
@@ -219,7 +220,7 @@ describe('a user on three nodes', () => {
     expect(statusesOf(answers)).to.deep.equal([204, 401, 200, 401, 200, 403])
   })
 
-  it('wins or loses if it and another user remove each other', async () => {
+  it('is either the survivor or the removed one if two users remove each other at once', async () => {
     for (let i = 0; i < 10; i++) {
       const [a, b] = [
         await addUser(nodes[0], `a${i}`, 'super-admin'),
@@ -233,7 +234,7 @@ describe('a user on three nodes', () => {
     }
   })
 
-  it('reads without Postgres, also at a node that it has not used, and stays revoked', async () => {
+  it('can read without Postgres, even on a node that it has not used, and a revoked user stays revoked', async () => {
     const [reader, revoked] = [
       await addUser(nodes[0], 'oncall', 'admin'),
       await addUser(nodes[0], 'former', 'admin'),
@@ -252,14 +253,14 @@ describe('a user on three nodes', () => {
   })
 })
 
-describe('a user on one node', () => {
+describe('an Admin API user on one node', () => {
   let group: NodeGroup
   beforeEach(async () => {
     group = await NodeGroup.make()
   })
   afterEach(() => group?.remove())
 
-  it('commits nothing by any path if the node lacks its revocation', async () => {
+  it('commits nothing through any endpoint after its revocation, even if the node has not received it', async () => {
     const custom_plugins = [fileURLToPath(new URL('../../../support/plugins/guest-book.ts', import.meta.url))]
     const node = await group.start({ ...withUsers, custom_plugins })
     const token = await addUser(node, 'former', 'super-admin')
@@ -291,7 +292,7 @@ describe('a user on one node', () => {
     expect((await former('GET /userinfo')).status, 'the node still has the user').to.equal(200)
   })
 
-  it('cannot have a token of the settings, which would outlast its removal', async () => {
+  it('cannot use a token from the settings, which would outlast its removal', async () => {
     const user_token = 'a-token-that-the-settings-have-too'
     const node = await group.start({ ...withUsers, admin_api_tokens: [`ci:${user_token}`] })
     const { status, body } = await adminClientOf(node, emergencyToken)('POST /rbac/users', {
@@ -302,7 +303,7 @@ describe('a user on one node', () => {
     expect(body.message).to.contain('settings')
   })
 
-  it('gets 503 while the node refuses stale data, and the emergency token works', async () => {
+  it('gets 503 while the node refuses to serve stale data, while the emergency token works', async () => {
     await using releases = new AsyncDisposableStack()
     const wire = await TcpProxy.to(group.database.host, group.database.port)
     releases.defer(() => wire.stop())
@@ -317,7 +318,7 @@ describe('a user on one node', () => {
     ).to.deep.equal([200, 200])
   })
 
-  it('is refused, and loses its stream, once the setting is off', async () => {
+  it('is rejected, and loses its stream, once enforce_rbac is turned off', async () => {
     const node = await group.start(withUsers)
     const token = await addUser(node, 'mira', 'admin')
     const stream = await EventClient.open(`${node.gatewayAdmin}/cluster/events`, tokenHeader(token))

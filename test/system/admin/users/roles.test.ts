@@ -1,4 +1,4 @@
-// What each role may do, on a gateway in which every secret has a marker.
+// What each role may do, on a gateway in which every secret contains a marker string.
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
@@ -16,7 +16,7 @@ import { addMarkedRows, markedFile, showsSecret } from '../../../support/model/m
 import { NodeGroup } from '../../../support/node/node-group.ts'
 import type { NodeProcess } from '../../../support/node/node-process.ts'
 
-/** Each may do all that those before it may. */
+/** Each role has all rights of the roles before it. */
 const roles = ['', 'read-only', 'consumer-admin', 'admin', 'super-admin'] as const
 type Role = (typeof roles)[number]
 
@@ -88,7 +88,7 @@ describe('the roles of users', () => {
     ['askGateway', '3'],
     ['ask', '0.8'],
   ] as const) {
-    it(`admit each operation of Kong ${version}'s Admin API as the table says`, async () => {
+    it(`admit each operation of Kong ${version}'s Admin API as the permission table specifies`, async () => {
       const { paths } = (await adminClientOf(node, emergencyToken, api)('GET /openapi.json')).body
       const wrong: string[] = []
       for (const [pattern, item] of Object.entries<JsonObject>(paths)) {
@@ -111,7 +111,7 @@ describe('the roles of users', () => {
     })
   }
 
-  it('let a portal add a consumer with a key and a plan, and read that key', async () => {
+  it('let a developer portal (consumer-admin) add a consumer with a key and a plan, and read that key', async () => {
     await root('PUT /consumer_groups/gold', {})
     const answers = [
       await portal('POST /consumers', { username: 'guest' }),
@@ -124,7 +124,7 @@ describe('the roles of users', () => {
     expect(answers[3]?.body.key).to.equal('key-of-guest')
   })
 
-  it('let a portal check the rows that it may write, and no others', async () => {
+  it('let a developer portal (consumer-admin) validate the rows that it may write, and no others', async () => {
     const check = async (entity: string, row: JsonObject) =>
       (await portal(`POST /schemas/${entity}/validate`, row)).status
     expect([await check('consumers', { username: 'guest' }), await check('consumers', {})]).to.deep.equal([
@@ -135,7 +135,7 @@ describe('the roles of users', () => {
       expect(await check(entity, {}), entity).to.equal(403)
   })
 
-  it('show a portal no other secret', async () => {
+  it('show a developer portal (consumer-admin) no secrets other than consumer credentials', async () => {
     const lists = [
       'plugins',
       'consumers/mira/plugins',
@@ -158,7 +158,7 @@ describe('the roles of users', () => {
     )
   })
 
-  it('refuse a portal vault references, and the plugins of a consumer by any path', async () => {
+  it('deny a developer portal (consumer-admin) vault references, and the plugins of a consumer through any path', async () => {
     await root('PUT /consumers/limited', {})
     const plugin = (await root('POST /consumers/limited/plugins', { name: 'request-termination' })).body
     const jwt = (await root('POST /consumers/limited/jwt', { secret: '{vault://env/path}' })).body
@@ -202,7 +202,7 @@ describe('the roles of users', () => {
     expect(found).to.deep.equal([0, 0, 0, 1])
   })
 
-  it("are given and taken with the bodies of Kong's Go client", async () => {
+  it("are granted and revoked with the request bodies of Kong's Go client", async () => {
     const { id, name, created_at, user_token } = (await root('POST /rbac/users', { name: 'by-go' })).body
     const path = `/rbac/users/${id}`
     const answers = [
@@ -216,7 +216,7 @@ describe('the roles of users', () => {
     expect((await root(`GET ${path}`)).body).to.deep.include({ roles: ['read-only'], comment: 'sent back' })
   })
 
-  it('name the user in the history, and undo by the bare name', async () => {
+  it('record the user in the history, and allow an undo by the plain user name', async () => {
     const ci = adminClientOf(node, await addUser(node, 'ci', 'admin'))
     const lucia = adminClientOf(node, await addUser(node, 'lucia', 'admin'))
     const since = await head()
@@ -231,7 +231,7 @@ describe('the roles of users', () => {
     expect(left.map(({ status }) => status)).to.deep.equal([404, 200])
   })
 
-  it('bring no user back by an undo', async () => {
+  it('do not let an undo restore a deleted user', async () => {
     const gone = adminClientOf(node, await addUser(node, 'gone', 'admin'))
     await root('POST /consumers', { username: 'before' })
     const position = Number((await root('DELETE /rbac/users/gone')).headers.get('x-troop-position'))
@@ -244,7 +244,7 @@ describe('the roles of users', () => {
     expect([alone.status, range.status, (await gone('GET /')).status]).to.deep.equal([400, 200, 401])
   })
 
-  it('log an export with secrets and a refused call, without token or path', async () => {
+  it('log an export with secrets and a rejected call, without token or path', async () => {
     const from = node.output.length
     const auditor = await addUser(node, 'auditor', 'read-only')
     const exporter = await addUser(node, 'exporter', 'admin')
@@ -264,7 +264,7 @@ describe('the roles of users', () => {
     expect(count(new RegExp(`${auditor}|${exporter}|a-key-in-the-path`))).to.equal(0)
   })
 
-  it('keep users out of exports, and away from files and their pruning', async () => {
+  it('keep users out of exports, and unaffected by configuration files and pruning', async () => {
     const names = await userNames()
     expect((await root('GET /config')).text).not.to.contain('a-admin')
     const row = { id: unknownId, name: 'by-file', token_hash: 'x', roles: ['super-admin'] }

@@ -1,4 +1,4 @@
-// Seeded bodies of all sizes pass a real node, with slow ends, aborts, retries and a disk that fails.
+// Seeded bodies of all sizes pass a real node, with slow peers, aborts, retries and a disk that fails.
 // TEST_SEED chooses other exchanges, and TEST_EXCHANGES their number in each test. No seed fixes the timing.
 import { mkdtemp, readdir, readlink, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -14,12 +14,12 @@ import { bodyBytesMax, type Plan, planOf, uploadPauseMs } from './plan.ts'
 import { type Outcome, PlannedClient } from './planned-client.ts'
 import { PlannedService } from './planned-service.ts'
 import { type Reception, sendBody } from './seeded-body.ts'
-import { type Exchange, faultsOf } from './verdict.ts'
+import { type Exchange, violationsOf } from './violations.ts'
 
 const seed = Number(process.env.TEST_SEED ?? 1)
 const exchangeCount = Number(process.env.TEST_EXCHANGES ?? 80)
 const exchangesAtOnce = 16
-/** The state of the disk changes after so many exchanges. */
+/** The state of the disk changes after this many exchanges. */
 const exchangesPerState = 20
 /** Linux shows a file without a name by the number of its inode. */
 const bodyFileName = /\/(#\d+|bodies\.\w+)/
@@ -47,9 +47,9 @@ describe(`buffered bodies of seed ${seed}`, () => {
   })
   after(() => stack.disposeAsync())
 
-  it('arrive unchanged and with a length while the disk has room', async () => {
+  it('arrive unchanged and with a length while the disk has free space', async () => {
     const exchanges = await run('room')
-    expectNoFault(exchanges, { hasRoom: true })
+    expectNoViolation(exchanges, { hasRoom: true })
     expect(exchanges.filter(({ attempts }) => attempts.length > 1).length, 'retries').above(0)
   })
 
@@ -60,13 +60,13 @@ describe(`buffered bodies of seed ${seed}`, () => {
       const failure = await runProgram('dd', 'if=/dev/zero', `of=${filler}`, 'bs=1M').catch(String)
       expect(failure).include('No space left')
     }
-    expectNoFault(await run('full', fill), { hasRoom: false })
+    expectNoViolation(await run('full', fill), { hasRoom: false })
   })
 
   it('arrive unchanged while writes fail in the middle of a block', async () => {
     const limit = (fails: boolean) =>
       runProgram('prlimit', `--pid=${node.pid}`, `--fsize=${fails ? 1_000_000 : 'unlimited'}:`)
-    expectNoFault(await run('failing', limit), { hasRoom: false })
+    expectNoViolation(await run('failing', limit), { hasRoom: false })
   })
 
   it('arrive unchanged while the folder is read-only', async () => {
@@ -74,7 +74,7 @@ describe(`buffered bodies of seed ${seed}`, () => {
     const protect = (isReadOnly: boolean) => runProgram('chattr', isReadOnly ? '+i' : '-i', disk)
     await protect(true)
     const exchanges = await run('read-only').finally(() => protect(false))
-    expectNoFault(exchanges, { hasRoom: false })
+    expectNoViolation(exchanges, { hasRoom: false })
   })
 
   it('leave nothing on the disk when the node is killed', async () => {
@@ -151,7 +151,7 @@ async function addRoutes(node: NodeProcess, port: number): Promise<void> {
   }
 }
 
-function expectNoFault(exchanges: readonly Exchange[], { hasRoom }: { hasRoom: boolean }): void {
+function expectNoViolation(exchanges: readonly Exchange[], { hasRoom }: { hasRoom: boolean }): void {
   const bodies = exchanges.flatMap<Reception>(({ attempts, download }) =>
     download ? [...attempts, download] : attempts,
   )
@@ -161,7 +161,7 @@ function expectNoFault(exchanges: readonly Exchange[], { hasRoom }: { hasRoom: b
     `      ${exchanges.length} exchanges, ${megabytes} MB compared, ${refused} refused for lack of room`,
   )
   const faults = exchanges.flatMap((one) =>
-    Array.from(faultsOf(one, hasRoom), (fault) => `${fault}: ${JSON.stringify(one)}`),
+    Array.from(violationsOf(one, hasRoom), (fault) => `${fault}: ${JSON.stringify(one)}`),
   )
   if (faults.length > 0) expect.fail(`${faults.length} faults:\n${faults.slice(0, 5).join('\n')}`)
 }

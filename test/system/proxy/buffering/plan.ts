@@ -1,22 +1,23 @@
-// Draws one exchange: its two bodies, the pace of all four ends, and a mishap.
+// Randomly generates one exchange: its two bodies, how fast client and service read and write, and an
+// injected failure (`mishap`).
 import type { Random } from '../../../../src/base/random.ts'
 import { chanceFor, pick, whole } from '../../../simulation/chance.ts'
 
-/** An end pauses once, when `at` bytes have passed. */
+/** A reader or writer pauses once, when `at` bytes have passed. */
 export interface Pause {
   readonly at: number
   readonly ms: number
 }
 
 export interface BodyPlan {
-  /** The place of the body in the seeded bytes. */
+  /** The offset of the body in the seeded bytes. */
   readonly offset: number
   readonly bytes: number
   readonly hasLength: boolean
   readonly pieceBytes: number
   readonly senderPause: Pause
   readonly readerPause: Pause
-  /** A mishap comes after so many bytes. */
+  /** The injected failure occurs after this many bytes. */
   readonly mishapAt: number
 }
 

@@ -1,4 +1,5 @@
-// A client that acts as a plan says. It keeps its connections, so that a stray byte spoils a later exchange.
+// A client that follows a plan (plan.ts). It keeps its connections, so that a stray byte spoils a later
+// exchange.
 import { once } from 'node:events'
 import http from 'node:http'
 import { type ClientHttp2Session, connect } from 'node:http2'
@@ -9,7 +10,7 @@ import type { Plan } from './plan.ts'
 import { headersOf, type Reception, readBody, sendBody } from './seeded-body.ts'
 
 export interface Outcome {
-  /** A text is the error that came in place of a response. */
+  /** A string is the error that occurred instead of a response. */
   readonly status: number | string
   readonly download?: Reception
 }
@@ -19,7 +20,7 @@ interface OpenRequest {
   readonly response: Promise<{ status: number; body: Readable }>
 }
 
-/** The node makes its own certificate. */
+/** The node generates its own certificate. */
 const agentOptions = { keepAlive: true, rejectUnauthorized: false }
 
 export class PlannedClient {

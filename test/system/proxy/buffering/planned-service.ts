@@ -1,4 +1,4 @@
-// A service that acts as the plan in each request says, and records its attempts.
+// A service that follows the plan (plan.ts) in each request, and records its attempts.
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'

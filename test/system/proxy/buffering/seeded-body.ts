@@ -1,5 +1,5 @@
 // Sends and checks bodies. Each is another part of the same random bytes, so a reader can compare each byte,
-// also of a body that breaks off.
+// even of a truncated body.
 import { createHash } from 'node:crypto'
 import type { Readable, Writable } from 'node:stream'
 import { setTimeout } from 'node:timers/promises'
@@ -8,7 +8,7 @@ import { type BodyPlan, bodyBytesMax, offsetMax, type Pause } from './plan.ts'
 export interface Reception {
   bytes: number
   wrongBytes: number
-  /** True if the framing has said that the body is complete. */
+  /** True if the framing has signalled that the body is complete. */
   hasEnded: boolean
 }
 
@@ -29,7 +29,7 @@ export async function sendBody(stream: Writable, body: BodyPlan, bytes = body.by
   }
 }
 
-/** Reads until the body ends, breaks off, or has more than `bytesMax`. */
+/** Reads until the body ends, is truncated, or has more than `bytesMax`. */
 export async function readBody(
   stream: Readable,
   body: BodyPlan,

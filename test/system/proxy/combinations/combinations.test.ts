@@ -1,6 +1,6 @@
-// Pairs each way to reject a request with each other plugin, on a real node; properties.ts has the claims.
-// TEST_SEED draws other pairs, TEST_FULL_SIZE tries all pairs in all scopes, TEST_PAIRS keeps those that
-// match a pattern, and TEST_RELEASE chooses the commit of the node.
+// Pairs each way to reject a request with each other plugin, on a real node; properties.ts has the properties
+// that must hold. TEST_SEED draws other pairs, TEST_FULL_SIZE tries all pairs in all scopes, TEST_PAIRS keeps
+// those that match a pattern, and TEST_RELEASE chooses the commit of the node.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,16 +14,16 @@ import { checkOutRelease } from '../../../support/node/released-checkout.ts'
 import { isolateAws } from '../../../support/plugins/aws-environment.ts'
 import { people } from '../../../support/plugins/security-plugin-samples.ts'
 import { Client } from './client.ts'
-import { startGuardServers, writeCustomGuards } from './custom-guards.ts'
+import { startPluginServers, writeCustomSecurityPlugins } from './custom-security-plugins.ts'
 import { missingReferences } from './missing-references.ts'
+import { PairRunner, routeNameOf } from './pair-runner.ts'
 import { allPairs, describePair, drawPairs, fileOf, globalsOf, type Pair } from './pairs.ts'
 import { samplesFor } from './samples.ts'
 import { Servers } from './servers.ts'
-import { routeNameOf, Trial } from './trial.ts'
 
 const { TEST_SEED = '1', TEST_FULL_SIZE, TEST_PAIRS = '', TEST_RELEASE } = process.env
 
-/** The share of the pairs that a usual run draws. */
+/** The share of the pairs that a default run draws. */
 const share = 0.07
 
 /** Larger configurations take longer for each route. */
@@ -47,8 +47,8 @@ describe('combinations of plugins', () => {
       TEST_RELEASE && resources.adopt(await checkOutRelease(this, TEST_RELEASE), (made) => made.remove())
     const database = resources.adopt(await testDatabase(), (made) => made.drop())
     const settings = {
-      custom_plugins: await writeCustomGuards(dir),
-      plugin_servers: await startGuardServers(dir, resources),
+      custom_plugins: await writeCustomSecurityPlugins(dir),
+      plugin_servers: await startPluginServers(dir, resources),
     }
     node = await NodeProcess.start(database, settings, release ? { checkout: release.dir } : {})
     resources.defer(() => node.remove())
@@ -79,7 +79,7 @@ describe('combinations of plugins', () => {
     expect(gatewayPlugins.map(({ name }) => name).filter((name) => !sampled.includes(name))).to.deep.equal([])
   })
 
-  it('returns 503 for a reference without a value, unless no request depends on it', async () => {
+  it('returns 503 for a vault reference without a value, unless no request depends on it', async () => {
     const cases = missingReferences(samplesFor(servers)).map(({ sample, closes }, number) => {
       const scope = sample.plugins[0]?.name === 'acme' ? 'global' : 'route'
       const pair: Pair = { check: { sample, scope }, other: undefined, login: undefined }
@@ -89,7 +89,7 @@ describe('combinations of plugins', () => {
     for (const batch of Map.groupBy(cases, ({ pair }) => globalsOf(pair)).values()) {
       await apply(new Map(batch.map(({ number, pair }) => [routeNameOf(number), pair])))
       for (const { pair, number, expected } of batch) {
-        const outcome = await new Trial(pair, number, client, servers).tryValid()
+        const outcome = await new PairRunner(pair, number, client, servers).tryValid()
         if (outcome !== expected) wrong.push(`${pair.check.sample.name}: ${outcome}, not ${expected}`)
       }
     }
@@ -108,7 +108,7 @@ describe('combinations of plugins', () => {
         const batch = sharing.splice(0, routesMax)
         await apply(new Map(batch.map(([number, pair]) => [routeNameOf(number), pair])))
         for (const [number, pair] of batch)
-          for (const fault of await new Trial(pair, number, client, servers).run())
+          for (const fault of await new PairRunner(pair, number, client, servers).run())
             violations.push([fault, describePair(pair)])
       }
     console.log(`      ${pairs.length} pairs, ${violations.length} violations`)

@@ -2,7 +2,7 @@
 import type { Json, JsonObject } from '../../../../src/base/json.ts'
 import type { Field } from '../../../../src/model/schema.ts'
 import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
-import { customReferences } from './custom-guards.ts'
+import { customReferences } from './custom-security-plugins.ts'
 import type { Sample } from './samples.ts'
 
 export interface MissingReference {
@@ -13,7 +13,7 @@ export interface MissingReference {
 
 const missing = '{vault://env/troop-test-missing}'
 
-/** These only observe requests, or do their work beside them. */
+/** These plugins only observe requests, or do their work in the background. */
 const observers = ['acme', 'datadog', 'http-log', 'loggly', 'opentelemetry']
 
 export function missingReferences(samples: readonly Sample[]): MissingReference[] {
@@ -70,7 +70,7 @@ const eab = { eab_kid: 'id', eab_hmac_key: 'a2V5' }
 const redis = { host: '127.0.0.1', port: 1 }
 
 function redisCases(name: string, path: string, caseOf: CaseOf): MissingReference[] {
-  // The plugin has always refused a missing password, with any strategy.
+  // The plugin has always rejected a missing password, with any strategy.
   if (name === 'rate-limiting-advanced')
     return [
       caseOf(true, { strategy: 'redis', redis }),

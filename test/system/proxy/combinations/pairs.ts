@@ -1,4 +1,5 @@
-// Pairs each check with each other sample in all scopes, and turns pairs into configurations.
+// Pairs each check (a sample that rejects some requests, see samples.ts) with each other sample in all
+// scopes, and turns pairs into configurations.
 import type { JsonObject } from '../../../../src/base/json.ts'
 import type { Random } from '../../../../src/base/random.ts'
 import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
@@ -8,17 +9,20 @@ import type { Sample } from './samples.ts'
 
 const scopes = ['global', 'service', 'route', 'consumer', 'group'] as const
 
-export interface Placed {
+export interface ScopedSample {
   readonly sample: Sample
   readonly scope: (typeof scopes)[number]
 }
 
 export interface Pair {
-  readonly check: Placed
+  readonly check: ScopedSample
   /** Undefined for a check alone. */
-  readonly other: Placed | undefined
-  /** Finds the consumer if the pair needs one and finds none itself. */
-  readonly login: Placed | undefined
+  readonly other: ScopedSample | undefined
+  /**
+   * An authentication sample that identifies the consumer, if the pair needs one and does not identify it
+   * itself.
+   */
+  readonly login: ScopedSample | undefined
 }
 
 /** Returns the scope combinations of each check alone, and of each check with each other sample. */
@@ -28,8 +32,8 @@ export function allPairs(samples: readonly Sample[]): Pair[][] {
     .filter(({ rejects }) => rejects)
     .flatMap((check) =>
       [undefined, ...samples.filter((other) => !overlap(check, other))].map((other) =>
-        placesOf(check).flatMap((one) =>
-          (other ? placesOf(other) : [undefined]).map((two) => withLogin(one, two, logins[0] as Sample)),
+        scopesOf(check).flatMap((one) =>
+          (other ? scopesOf(other) : [undefined]).map((two) => withLogin(one, two, logins[0] as Sample)),
         ),
       ),
     )
@@ -54,7 +58,7 @@ export function drawPairs(all: readonly Pair[][], random: Random, share: number)
     .flatMap((placings) => (placings.length > 0 ? [pick(random, placings)] : []))
 }
 
-/** Pairs with the same result can share a configuration. */
+/** Returns a key for the pair's global plugins. Pairs with the same key can share a configuration. */
 export function globalsOf(pair: Pair): string {
   const globals = partsOf(pair).filter(({ scope }) => scope === 'global')
   return globals
@@ -63,7 +67,7 @@ export function globalsOf(pair: Pair): string {
     .join(' and ')
 }
 
-export function partsOf({ check, other, login }: Pair): Placed[] {
+export function partsOf({ check, other, login }: Pair): ScopedSample[] {
   return [check, other, login].filter((part) => part !== undefined)
 }
 
@@ -78,12 +82,12 @@ function overlap(one: Sample, other: Sample): boolean {
   return one.plugins.some(({ name }) => other.plugins.some((plugin) => plugin.name === name))
 }
 
-function placesOf(sample: Sample): Placed[] {
+function scopesOf(sample: Sample): ScopedSample[] {
   const places = scopes.map((scope) => ({ sample, scope }))
   return places.filter((place) => sample.plugins.every((plugin) => allows(plugin, place)))
 }
 
-function allows({ name, consumer }: Sample['plugins'][number], place: Placed): boolean {
+function allows({ name, consumer }: Sample['plugins'][number], place: ScopedSample): boolean {
   const shipped = gatewayPlugins.find((plugin) => plugin.name === name)
   // A configuration for a consumer applies only to a plugin that runs after authentication.
   const isLate = shipped ? shipped.priority < 1000 : name.startsWith('late')
@@ -92,11 +96,11 @@ function allows({ name, consumer }: Sample['plugins'][number], place: Placed): b
   return shipped?.schema?.fields[field]?.eq !== null
 }
 
-function isOfCaller({ scope }: Placed): boolean {
+function isOfCaller({ scope }: ScopedSample): boolean {
   return scope === 'consumer' || scope === 'group'
 }
 
-function withLogin(check: Placed, other: Placed | undefined, login: Sample): Pair {
+function withLogin(check: ScopedSample, other: ScopedSample | undefined, login: Sample): Pair {
   const parts = other ? [check, other] : [check]
   const needsLogin =
     parts.some((part) => part.sample.needsConsumer || isOfCaller(part)) &&
@@ -127,7 +131,7 @@ export function fileOf(pairs: ReadonlyMap<string, Pair>, serviceUrl: string, aut
   }
 }
 
-function subjectsOf(scope: Placed['scope'], name: string): JsonObject {
+function subjectsOf(scope: ScopedSample['scope'], name: string): JsonObject {
   return {
     global: {},
     service: { service: name },

@@ -8,7 +8,7 @@ export interface Exchange {
   readonly request: Request
   readonly response: Response
   readonly arrivals: readonly Arrival[]
-  /** The body with which the servers were to respond. */
+  /** The body with which the servers were told to respond. */
   readonly result: Buffer
   /** Undefined for a request that `troop explain` cannot describe: one with binary data or a certificate. */
   readonly explanation: RequestExplanation | undefined
@@ -32,17 +32,22 @@ export const forgedHeaders: Readonly<Record<string, string>> = Object.fromEntrie
   ].map((name) => [name, forgedValue]),
 ])
 
-/** Each request has it in a header and in the query. */
+/** Each request has this value in a header and in the query. */
 export const note = { name: 'x-note', value: 'kept' }
 
 const exceptions = {
-  /** The recipes accept any one authentication, so valid credentials for a further plugin are a login. */
+  /**
+   * The recipes accept any one authentication, so valid credentials for a further plugin authenticate the
+   * request.
+   */
   isAlternativeLogin: ({ check, other }: Pair) =>
     check.sample.name.startsWith('the recipe') && other?.sample.identifies !== undefined,
-  /** A redirect or a CORS preflight may be answered before a check. Neither has data of the service. */
+  /**
+   * A redirect or a CORS preflight may be answered before a check. Neither contains data from the service.
+   */
   isAnsweredFirst: ({ other }: Pair) => other?.sample.responds === true,
   /**
-   * These checks judge the body that the service gets, which exists only once ai-request-transformer has
+   * These checks validate the body that the service gets, which exists only once ai-request-transformer has
    * called its model. Users' code with a low priority may do so too.
    */
   judgesTransformed: ({ check }: Pair) =>
@@ -84,7 +89,9 @@ export function dropsForgeries({ arrivals }: Exchange): string[] {
   })
 }
 
-/** Data that no plugin was asked to change arrives unchanged. An edited JSON body keeps its long numbers. */
+/**
+ * Data that no plugin is configured to change arrives unchanged. An edited JSON body keeps its long numbers.
+ */
 export function keepsData(pair: Pair, exchange: Exchange): string[] {
   if (partsOf(pair).some(({ sample }) => sample.transcodes)) return []
   const { request, response, arrivals, result } = exchange
@@ -144,6 +151,6 @@ function contentOf({ at, url, headers, body }: Arrival): Content {
   return { headers: request_headers, query: request_uri_args, body: bytes(request_body, request_body_base64) }
 }
 
-function found(faults: Readonly<Record<string, unknown>>): string[] {
-  return Object.keys(faults).filter((fault) => faults[fault])
+function found(violations: Readonly<Record<string, unknown>>): string[] {
+  return Object.keys(violations).filter((fault) => violations[fault])
 }

@@ -1,5 +1,5 @@
 // The features that are paired: at least one configuration of each shipped plugin, the manual's recipes, and
-// custom guards. A sample with `rejects` is a check.
+// custom security plugins. A sample with `rejects` is a check.
 import { createHmac } from 'node:crypto'
 import { devNull } from 'node:os'
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { authorityId } from '../../../support/plugins/security-plugin-samples.ts
 import { signedByDate } from '../../../support/plugins/signing.ts'
 import { signedToken } from '../../../support/plugins/token.ts'
 import { validatorConfigs } from '../../../support/plugins/validator-configs.ts'
-import { customGuards, luaGuard, ownHeaderOf } from './custom-guards.ts'
+import { customSecurityPlugins, luaSecurityPlugin, ownHeaderOf } from './custom-security-plugins.ts'
 import type { Servers } from './servers.ts'
 
 export type Person = 'ann' | 'bob'
@@ -37,22 +37,24 @@ export interface Sample {
   readonly rejects?: Caller
   /** The check rejects a request after an earlier one has used up a limit, or while that one is open. */
   readonly limits?: 'total' | 'open'
-  /** `consumer` if it finds the caller's consumer, and `stranger` if it only checks credentials. */
+  /**
+   * `consumer` if the sample identifies the caller's consumer, and `stranger` if it only checks credentials.
+   */
   readonly identifies?: 'consumer' | 'stranger'
   readonly needsConsumer?: true
-  /** Headers that the service would take for this plugin's. */
+  /** Headers that the service would trust as set by this plugin. */
   readonly vouchesFor?: readonly string[]
-  /** Headers that it sets or removes. The service must not get the client's spellings with `_`. */
+  /** Headers that the sample sets or removes. The service must not get the client's spellings with `_`. */
   readonly writes?: readonly string[]
-  /** It is configured to change this body. */
+  /** The sample is configured to change this body. */
   readonly edits?: 'request' | 'response'
-  /** It translates the request and the response to and from gRPC. */
+  /** The sample translates the request and the response to and from gRPC. */
   readonly transcodes?: true
-  /** It takes only JSON. */
+  /** The sample accepts only JSON. */
   readonly needsJson?: true
-  /** It gives every request a response of its own. */
+  /** The sample responds to every request itself. */
   readonly responds?: true
-  /** It serves in place of the service, or calls a model. */
+  /** The sample responds in place of the service, or calls a model. */
   readonly serves?: true
   /** Every run pairs this check with every other sample. */
   readonly meetsAll?: true
@@ -60,18 +62,18 @@ export interface Sample {
 
 type Facts = Partial<Sample>
 
-/** Each request has another value in this header, unless it is to meet a limit. */
+/** Each request has another value in this header, unless it is meant to hit a limit. */
 export const limitHeader = 'x-turn'
 
 export function samplesFor(servers: Servers): Sample[] {
   return [
     ...authentication(servers),
     ...recipes(),
-    ...guards(servers),
+    ...securitySamples(servers),
     ...validators(),
     ...limits(),
-    ...standIns(servers),
-    ...editors(servers),
+    ...serviceSubstitutes(servers),
+    ...transformers(servers),
     ...reporters(servers),
   ]
 }
@@ -182,7 +184,7 @@ function recipes(): Sample[] {
   ]
 }
 
-function guards({ http }: Servers): Sample[] {
+function securitySamples({ http }: Servers): Sample[] {
   const byHeader = (name: string): Facts => ({ rejects: { headers: { [name]: '1' } } })
   const ofCode = (name: string): Facts => ({ ...byHeader(name), writes: [ownHeaderOf(name)] })
   const authorizer = { uri: `${http.url}/authorizer`, request_headers: ['x-pass'] }
@@ -218,9 +220,9 @@ function guards({ http }: Servers): Sample[] {
       { needs: (_, body) => signedWebhook(body), rejects: {} },
     ),
     ...['pre-function', 'post-function'].map((name) =>
-      sample(name, { access: [luaGuard(name)] }, ofCode(name)),
+      sample(name, { access: [luaSecurityPlugin(name)] }, ofCode(name)),
     ),
-    ...customGuards.map((name) => sample(name, {}, ofCode(name))),
+    ...customSecurityPlugins.map((name) => sample(name, {}, ofCode(name))),
   ]
 }
 
@@ -263,7 +265,7 @@ function limits(): Sample[] {
   ]
 }
 
-function standIns({ http }: Servers): Sample[] {
+function serviceSubstitutes({ http }: Servers): Sample[] {
   const serves = true
   const lambda = (name: string, config: JsonObject, facts: Facts = {}) =>
     sample('aws-lambda', { ...lambdaAt(http.port), ...config }, { name, serves, ...facts })
@@ -290,7 +292,7 @@ function standIns({ http }: Servers): Sample[] {
   ]
 }
 
-function editors({ http }: Servers): Sample[] {
+function transformers({ http }: Servers): Sample[] {
   const transformer = { prompt: 'Repeat it.', llm: modelAt(`${http.url}/model`) }
   const preflight = { origin: 'http://shop.test', 'access-control-request-method': 'POST' }
   const addsJson = ['added:1']

@@ -1,4 +1,5 @@
-// The servers that the plugins call, all on loopback. One of them plays every part that speaks HTTP, by path.
+// The servers that the plugins call, all on loopback. One HTTP server serves all HTTP roles, selected by
+// path.
 import { once } from 'node:events'
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { type AddressInfo, createServer, type Server } from 'node:net'
@@ -9,7 +10,7 @@ import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
 import { respondToBinds } from '../../../support/plugins/security-plugin-samples.ts'
 
 export interface Arrival {
-  /** `model` is that of an AI transformer, and `authorizer` that of forward-auth. */
+  /** `model` is the model of an AI transformer, and `authorizer` the server of forward-auth. */
   readonly at: 'service' | 'azure' | 'lambda' | 'provider' | 'model' | 'authorizer'
   readonly url: string
   readonly headers: IncomingHttpHeaders
@@ -34,7 +35,7 @@ export class Servers {
   readonly #tcp = createServer((socket) => socket.on('error', () => socket.destroy()).resume())
   /** The body with which services, functions and providers respond. */
   result: Buffer = jsonResult
-  /** They call this before they respond. */
+  /** The servers call this before they respond. */
   onServe: ((response: ServerResponse) => unknown) | undefined
   #arrivals: Arrival[] = []
 

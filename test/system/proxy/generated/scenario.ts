@@ -1,4 +1,4 @@
-// Draws a configuration and the calls that run on it at the same time.
+// Randomly generates a configuration and the calls that run on it at the same time.
 import type { Random } from '../../../../src/base/random.ts'
 import { pick } from '../../../simulation/chance.ts'
 
@@ -10,7 +10,7 @@ const namesOf = { member: ['member', 'gold'], customer: [], user: [], guest: ['g
 type Caller = keyof typeof namesOf
 
 /**
- * The service `drops` a call before its response, and `breaks` within it. The client leaves a hanging call.
+ * The service `drops` a call before its response, and `breaks` within it. The client aborts a hanging call.
  */
 const endings = ['serves', 'serves', 'serves', 'rejects', 'fails', 'drops', 'breaks', 'hangs'] as const
 
@@ -30,7 +30,7 @@ export function drawScenario(random: Random, calls: number) {
     changesBodies,
     isBalanced: toss(),
     canaryBy: pick(random, [undefined, 'port', 'upstream'] as const),
-    /** Each of these has a request-transformer that tells the service its scope. */
+    /** Each of these has a request-transformer that sends its scope to the service. */
     scopes: scopes.filter((scope) => scope === 'service' || toss()),
     plugins: (['rate-limiting-advanced', 'limit-conn', 'post-function', 'correlation-id'] as const).filter(
       toss,
@@ -53,7 +53,7 @@ function drawCall(random: Random, isGrpc: boolean, changesBodies: boolean) {
   }
 }
 
-/** Returns a form whose text differs for each call and each place in it. */
+/** Returns a form whose text differs for each call and each offset in it. */
 export function bodyOf({ id, bytes }: Call): string {
   const parts = Array.from({ length: Math.ceil(bytes / 1000) }, (_, i) => String(i).padEnd(1000, id))
   return `text=${parts.join('')}`.slice(0, bytes)

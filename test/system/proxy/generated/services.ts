@@ -1,5 +1,5 @@
 // The original and the canary of a service. They record each request, and end it as its header `x-ending`
-// says.
+// specifies.
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import http2, { type Http2ServerRequest, type Http2ServerResponse } from 'node:http2'
 import type { AddressInfo, Server } from 'node:net'
@@ -14,7 +14,7 @@ export interface Arrival extends Pick<IncomingMessage, 'headers' | 'method'> {
   readonly body: string
 }
 
-/** This is a whole gRPC message too. */
+/** This is a complete gRPC message too. */
 export const responseBody = '\0\0\0\0\x02ok'
 
 const httpStatuses: Record<string, number> = { serves: 200, rejects: 404, fails: 500 }

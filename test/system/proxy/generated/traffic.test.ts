@@ -1,5 +1,6 @@
-// Drawn plugins, protocols, destinations and callers on a real node, with a write before and during each
-// round. A round has as many calls as the node has places, and more bytes than it has memory for bodies.
+// Random plugins, protocols, destinations and callers on a real node, with a write before and during each
+// round. A round has as many calls as the node has request slots, and more bytes than it has memory for
+// bodies.
 import type { ClientHttp2Session } from 'node:http2'
 import http2 from 'node:http2'
 import { expect } from 'chai'
@@ -65,7 +66,7 @@ describe('generated traffic', () => {
   })
 
   for (let seed = 1; seed <= seeds; seed++)
-    it(`keeps its form, its callers and its outcomes, with seed ${seed}`, async () => {
+    it(`reaches the service intact, with the right caller and the expected outcome, with seed ${seed}`, async () => {
       const scenario = drawScenario(seededRandom(seed), places)
       const services = scenario.isGrpc ? grpcServices : httpServices
       await apply(fileOf(scenario, services.ports, issuer.url))
@@ -105,7 +106,8 @@ describe('generated traffic', () => {
     const ended = new Set<Call>()
     const isThrough = (call: Call) => ended.has(call) || services.arrivalsOf(call.id).length > 0
     services.arrivals = []
-    // All calls are open at once, unless a plugin needs their bodies, which then take turns in memory.
+    // All calls are open at once, unless a plugin needs their bodies, which then wait for memory one after
+    // the other.
     if (!scenario.changesBodies) services.gate = until(() => scenario.calls.every(isThrough))
     const seen = scenario.calls.map(async (call) => {
       const exchange = send(scenario, call)
@@ -150,7 +152,7 @@ function expectRequest(
   ).to.deep.equal([call.method, length, undefined, true, scopeFor(scenario, call)])
 }
 
-/** Any response that ends in order with a good status counts as served, so a broken one must not end so. */
+/** Any response that ends cleanly with a good status counts as served, so a broken one must not end so. */
 function outcomeOf({ status, headers, trailers, body }: RawResponse): string {
   const grpcStatus = String(trailers['grpc-status'] ?? headers['grpc-status'])
   const isGrpc = headers['content-type'] === 'application/grpc'

@@ -1,20 +1,20 @@
-// Programs on the ports of a cluster that are no nodes of it.
+// Programs that are not Troop nodes, but listen on or connect to cluster ports.
 import { connect, createServer, type Socket } from 'node:net'
 import { parseAddress } from '../../../src/base/net/address.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { nextEvent } from '../../support/wait.ts'
 
-/** Long enough to be taken for a frame, or for the beginning of one. */
+/** Long enough to be mistaken for a frame, or for the beginning of one. */
 const garbageBytes = 4096
 
-export interface Stranger {
-  /** Whom it has met so far. */
+export interface GarbagePeer {
+  /** The number of connections so far. */
   readonly met: number
   leave(): Promise<void>
 }
 
-/** Listens where a node did; says nothing, or garbage, to whoever comes. */
-export async function listenAt(address: string, says: 'nothing' | 'garbage'): Promise<Stranger> {
+/** Listens on the previous address of a node, and sends nothing, or garbage, on each connection. */
+export async function listenAt(address: string, says: 'nothing' | 'garbage'): Promise<GarbagePeer> {
   const sockets = new Set<Socket>()
   let met = 0
   const server = createServer((socket) => {
@@ -38,11 +38,8 @@ export async function listenAt(address: string, says: 'nothing' | 'garbage'): Pr
   }
 }
 
-/**
- * Connects again and again and says garbage: three times of four unlike, else very like, what a node would
- * say.
- */
-export function pester(address: string): Stranger {
+/** Connects repeatedly and sends garbage. One connection in four closely resembles what a node would send. */
+export function sendGarbageTo(address: string): GarbagePeer {
   let isLeaving = false
   let met = 0
   const { host, port } = parseAddress(address) as { host: string; port: number }

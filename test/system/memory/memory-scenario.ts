@@ -1,4 +1,4 @@
-// A limited node with its clients and services, and the loads that several tests put on it.
+// A memory-limited node with its clients and services, and the loads that several tests put on it.
 import { once } from 'node:events'
 import { setTimeout } from 'node:timers/promises'
 import { expect } from 'chai'
@@ -12,15 +12,15 @@ import { orderOf } from './payload.ts'
 import { Services } from './services.ts'
 import { type Outcome, tally, transfer } from './transfer.ts'
 
-/** The outcomes of requests for which the node has no room. */
-export const beyondRoom = /^(503 \S|cut short|no response)/
+/** The outcomes of requests for which the node has no free memory. */
+export const overloadOutcome = /^(503 \S|cut short|no response)/
 
-/** Time for which paused and idle clients all stay so. */
+/** How long all clients stay paused or idle. */
 const holdMs = 3000
-/** Paused clients wait this long for the others, which a node may hold back until it has room. */
+/** Paused clients wait this long for the others, which a node may hold back until it has free memory. */
 const gatherMs = 15_000
 
-export class Trial {
+export class MemoryScenario {
   readonly node: LimitedNode
   readonly services: Services
   readonly clients: Clients
@@ -37,11 +37,11 @@ export class Trial {
     size: Size,
     releases: AsyncDisposableStack,
     buffers?: Buffers,
-  ): Promise<Trial> {
+  ): Promise<MemoryScenario> {
     const services = await Services.start(releases, buffers)
     const node = await LimitedNode.start(program, size, releases)
     await node.addRoute('load', services.url)
-    return new Trial(node, services, releases.use(new Clients(node.process, { buffers })))
+    return new MemoryScenario(node, services, releases.use(new Clients(node.process, { buffers })))
   }
 
   /** Runs `load`, and expects that it harms neither the node nor the requests of a bystander. */
@@ -132,7 +132,7 @@ export class Trial {
   /** @param open  opens a stream, and returns a function that uses it */
   async #holdIdle(count: number, open: (i: number) => Promise<() => Promise<Outcome>>): Promise<Outcome[]> {
     const notOpened = (error: Error) => async () => `no response: ${error.message}`
-    const uses = await inTurns(count, 50, (i) => open(i).catch(notOpened))
+    const uses = await withConcurrency(count, 50, (i) => open(i).catch(notOpened))
     await setTimeout(holdMs)
     const plain = await transfer(this.clients, { protocol: 'http', path: '/load/', order: orderOf({}) })
     for (const response of this.services.eventStreams) response.write('data: still open\n\n')
@@ -144,7 +144,7 @@ export function atOnce<T>(count: number, run: (i: number) => Promise<T>): Promis
   return Promise.all(Array.from({ length: Math.ceil(count * loadShare) }, (_, i) => run(i)))
 }
 
-export async function inTurns<T>(
+export async function withConcurrency<T>(
   count: number,
   concurrency: number,
   run: (i: number) => Promise<T>,

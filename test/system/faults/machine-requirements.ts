@@ -1,10 +1,18 @@
-// What this machine must allow for a fault to be real.
+// Checks that this machine supports what each injected fault needs.
 import { spawnSync } from 'node:child_process'
 import { ClockShift } from './clock-shift.ts'
-import type { TrialOptions } from './trial.ts'
+import type { FaultClusterOptions } from './fault-cluster.ts'
 
-/** What is missing for a cluster like this, as a person can mend it; undefined if nothing is. */
-export function missing({ apart, ownClock, serverDisk, nodeDisk }: TrialOptions): string | undefined {
+/**
+ * Describes what the machine lacks for a cluster with these options, so that a person can fix it. Undefined
+ * if nothing is missing.
+ */
+export function missingRequirement({
+  apart,
+  ownClock,
+  serverDisk,
+  nodeDisk,
+}: FaultClusterOptions): string | undefined {
   if (apart && !works('unshare', '--net', 'sh', '-c', 'ip link && nft list ruleset')) {
     return 'needs root, iproute2 and nftables'
   }

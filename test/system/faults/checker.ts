@@ -1,24 +1,30 @@
-// Decides afterwards, from what clients saw and what the log says, whether the promises were kept.
-import type { Answer, Committed, History, Write } from './history.ts'
+// Checks after a fault injection whether the consistency guarantees held, by comparing the clients' history
+// with the event log. A register is a piece of configuration with one value at a time (registers.ts).
+import type { Committed, History, ProxyResponse, Write } from './history.ts'
 
-export interface Verdict {
-  /** Changes that were answered as done and are not there, in the log or on a node. */
+export interface CheckResult {
+  /** Acknowledged changes that are missing from the log or from a node. */
   readonly lost: readonly string[]
-  /** Writes that were answered as not done and are there. */
+  /** Writes that were reported as rejected, but were committed. */
   readonly untrue: readonly string[]
   /**
-   * Answers of a node, asked after a write that it has according to the answer, that show what was before.
+   * Responses that show an older value, from a node that had confirmed a later write before the request was
+   * sent.
    */
   readonly stale: readonly string[]
-  /** Answers that show what was before a write whose answer named that node as one that may lag. */
+  /** The number of responses that show an older value, from a node that the later write listed as lagging. */
   readonly older: number
 }
 
 /**
  * @param committed  all values that registers ever had, from the log
- * @param last       answers from after everything was repaired: each register on each node
+ * @param last       the responses after the repair, for each register on each node
  */
-export function judge(history: History, committed: readonly Committed[], last: readonly Answer[]): Verdict {
+export function checkHistory(
+  history: History,
+  committed: readonly Committed[],
+  last: readonly ProxyResponse[],
+): CheckResult {
   const registers = Map.groupBy(committed, ({ register }) => register)
   const judged = [...registers].map(([register, values]) => {
     const line = new Timeline(values, history.writes)
@@ -34,7 +40,7 @@ export function judge(history: History, committed: readonly Committed[], last: r
   }
 }
 
-/** The values of one register in the order in which they came into force. */
+/** The values of one register in the order in which they took effect. */
 class Timeline {
   readonly #values: readonly Committed[]
   readonly #indexes: ReadonlyMap<string, number>
@@ -46,7 +52,11 @@ class Timeline {
     this.#sentAt = new Map(writes.map(({ value, sentAt }) => [value, sentAt]))
   }
 
-  judge(writes: readonly Write[], answers: readonly Answer[], last: readonly Answer[]): Verdict {
+  judge(
+    writes: readonly Write[],
+    answers: readonly ProxyResponse[],
+    last: readonly ProxyResponse[],
+  ): CheckResult {
     const done = writes.filter(({ outcome }) => outcome === 'complete' || outcome === 'incomplete')
     const missing = done.filter(({ value }) => !this.#indexes.has(value))
     const newest = this.#values.at(-1)?.value
@@ -68,10 +78,13 @@ class Timeline {
   }
 
   /**
-   * Answers to requests that were sent after a write in `known` had been answered, and that show what was
-   * before it.
+   * Returns the responses that show an older value, although their requests were sent after a write in
+   * `known` had returned.
    */
-  #older(answers: readonly Answer[], known: (node: number) => readonly Write[]): readonly Answer[] {
+  #older(
+    answers: readonly ProxyResponse[],
+    known: (node: number) => readonly Write[],
+  ): readonly ProxyResponse[] {
     return [...Map.groupBy(answers, ({ node }) => node)].flatMap(([node, own]) => {
       const writes = known(node).toSorted((a, b) => a.endedAt - b.endedAt)
       let next = 0
@@ -87,16 +100,17 @@ class Timeline {
     })
   }
 
-  #isBelow({ shown, denied, endedAt }: Answer, floor: number): boolean {
+  #isBelow({ shown, denied, endedAt }: ProxyResponse, floor: number): boolean {
     if (shown !== undefined) return (this.#indexes.get(shown) ?? floor) < floor
-    // What is denied was in force all the while, unless the next value may have come before the answer.
+    // The rejected value was in effect during the entire request, unless the next value may have been
+    // committed before the response.
     if (denied === undefined || floor === -1 || this.#indexes.get(denied) !== floor) return false
     const next = this.#values[floor + 1]
     return next === undefined || (this.#sentAt.get(next.value) ?? 0) >= endedAt
   }
 }
 
-function describe({ node, register, shown, denied, sentAt, endedAt }: Answer): string {
+function describe({ node, register, shown, denied, sentAt, endedAt }: ProxyResponse): string {
   const what = shown === undefined ? `denies ${denied}` : `shows ${shown}`
   return `node ${node} ${what} of ${register}, asked at ${sentAt.toFixed(0)} ms, answered at ${endedAt.toFixed(0)} ms`
 }

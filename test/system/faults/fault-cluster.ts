@@ -1,5 +1,5 @@
-// A cluster of real nodes under constant load, and everything of it within reach of whoever is to break it:
-// its processes, its datastore, and the wires in between.
+// A cluster of real nodes under constant load, for fault injection. It exposes its processes, its datastore,
+// and the TCP proxies between them.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock, withTimeout } from '../../../src/base/clock.ts'
@@ -10,22 +10,22 @@ import { NodeNetwork } from '../../support/network/node-network.ts'
 import { type ProxiedConnection, TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { until } from '../../support/wait.ts'
+import { checkHistory } from './checker.ts'
 import { Clients } from './clients.ts'
 import { ClockShift } from './clock-shift.ts'
 import { Disk } from './disk.ts'
-import { type Answer, type Committed, History } from './history.ts'
-import { judge } from './judge.ts'
+import { type Committed, History, type ProxyResponse } from './history.ts'
 import { countsOf, type Observation } from './observation.ts'
 import { cachedRoutes, committedOf, firstKeys, type Register, registersOn } from './registers.ts'
 
-export interface TrialOptions {
-  /** Default 3. */
+export interface FaultClusterOptions {
+  /** The number of nodes. Default: 3. */
   readonly size?: number | undefined
-  /** Of the section `cluster` of every node. */
+  /** The `cluster` settings of every node. */
   readonly cluster?: JsonObject
-  /** Of the Postgres server. */
+  /** The settings of the Postgres server. */
   readonly postgres?: Readonly<Record<string, string>>
-  /** Whether nodes reach each other by relays. */
+  /** Whether nodes reach each other through TCP proxies. */
   readonly relayed?: boolean
   /** Whether each node lives in a network namespace of its own. */
   readonly apart?: boolean
@@ -39,47 +39,50 @@ export interface TrialOptions {
   readonly plugin?: string
 }
 
-/** Whoever is not there by then has to be taken for lost. */
+/** A node that has not rejoined within this time counts as lost. */
 const settleLimitMs = 90_000
-/** Load before anything breaks, and after everything is well again. */
+/** The duration of the load before the fault, and after the recovery. */
 const calmMs = 1000
 /**
- * Two workers, so that one can know what the other does not; memory as for one of many nodes on a small
+ * Two workers, so that their caches can differ, and little memory, as for one of many nodes on a small
  * machine.
  */
 const modest = { workers: 2, memory_cache_size: 32 }
-/**
- * A crash of the server is to lose no commit: these are promises about it. Its disk is not put to the test.
- */
+/** The guarantees under test assume that a Postgres crash loses no commit. Disk failures are not tested. */
 const safeEnough = { synchronous_commit: 'on' }
 
-export class Trial {
+export class FaultCluster {
   readonly nodes: NodeProcess[] = []
-  /** By node: how it reaches the datastore. */
+  /** For each node, the TCP proxy through which it reaches the datastore. */
   readonly wires: TcpProxy[] = []
-  /** Connections to the datastore by which nodes were ever notified. */
+  /** The datastore connections on which nodes have listened for notifications. */
   readonly listening: ProxiedConnection[] = []
-  /** By node: how the others reach it, if they are relayed. */
+  /** For each node, the TCP proxy through which the other nodes reach it, if `relayed` is set. */
   readonly relays: TcpProxy[] = []
   readonly server: TestServer
   readonly database: TestDatabase
   readonly upstream: Upstream
-  readonly #options: TrialOptions
+  readonly #options: FaultClusterOptions
   readonly #size: number
   #registers: readonly Register[] = []
-  /** By name. */
+  /** The index of each node, by name. */
   readonly #numbers = new Map<string, number>()
   #history = new History()
   #wishes = 0
   readonly #releases: (() => unknown)[] = []
   #network: NodeNetwork | undefined
-  /** Where the upstream is reached from other namespaces. */
-  #upstreamDoor: TcpProxy | undefined
+  /** The TCP proxy through which other namespaces reach the upstream. */
+  #upstreamProxy: TcpProxy | undefined
   #clock: ClockShift | undefined
   #serverDisk: Disk | undefined
   #nodeDisk: Disk | undefined
 
-  private constructor(options: TrialOptions, server: TestServer, database: TestDatabase, upstream: Upstream) {
+  private constructor(
+    options: FaultClusterOptions,
+    server: TestServer,
+    database: TestDatabase,
+    upstream: Upstream,
+  ) {
     this.#options = options
     this.#size = options.size ?? 3
     this.server = server
@@ -88,11 +91,11 @@ export class Trial {
   }
 
   /** Starts the cluster; resolves once all nodes know each other and serve. */
-  static async start(options: TrialOptions = {}): Promise<Trial> {
+  static async start(options: FaultClusterOptions = {}): Promise<FaultCluster> {
     const server = await testServer({ ...safeEnough, ...options.postgres })
     const upstream = new Upstream()
     upstream.answer = (request, response) => response.end(request.url)
-    const trial = new Trial(options, server, await server.database(), await upstream.start())
+    const trial = new FaultCluster(options, server, await server.database(), await upstream.start())
     try {
       await trial.#prepare()
       await trial.#populate()
@@ -109,12 +112,12 @@ export class Trial {
     await this.server.remove()
   }
 
-  /** Between the nodes, where packets can be dropped. */
+  /** The network between the nodes, which can drop packets. */
   get network(): NodeNetwork {
     return this.#network as NodeNetwork
   }
 
-  /** That of the last node. */
+  /** The clock of the last node. */
   get clock(): ClockShift {
     return this.#clock as ClockShift
   }
@@ -127,7 +130,7 @@ export class Trial {
     return this.#nodeDisk as Disk
   }
 
-  /** A node, of which there is one. */
+  /** Returns the node with this index, which must exist. */
   node(number: number): NodeProcess {
     const node = this.nodes[number]
     if (!node) throw new RangeError(`expected a node below ${this.nodes.length}, got ${number}`)
@@ -138,12 +141,14 @@ export class Trial {
     return this.wires[number] as TcpProxy
   }
 
-  /** The last one: what is done to one node is done to that. */
+  /** The index of the last node, which single-node faults target. */
   get victim(): number {
     return this.#size - 1
   }
 
-  /** What clients see of these nodes meanwhile is not what others have to see. */
+  /**
+   * Marks these nodes as targeted by the fault during `work`, so that their failures are counted separately.
+   */
   async afflicting(nodes: readonly number[], work: () => Promise<void>): Promise<void> {
     const from = systemClock.monotonic()
     const own = nodes.map((node) => ({ node, from, to: Number.POSITIVE_INFINITY }))
@@ -152,8 +157,8 @@ export class Trial {
     for (const one of own) one.to = systemClock.monotonic()
   }
 
-  /** Has `inflict` break something under load and repair it; tells what came of it. */
-  async observe(inflict: (trial: Trial) => Promise<void>): Promise<Observation> {
+  /** Lets `inflict` break and repair something under load, and returns the observations. */
+  async observe(inflict: (trial: FaultCluster) => Promise<void>): Promise<Observation> {
     const history = new History()
     this.#history = history
     const clients = new Clients(this, history, await this.#newestValues())
@@ -162,7 +167,7 @@ export class Trial {
     try {
       const warm = until(() => this.#isWarm(history))
       await withTimeout(systemClock, settleLimitMs, warm, () => new Error('not all routes are served'))
-      // What came before is about a cold cache, and about nothing that is to happen here.
+      // Earlier requests only reflect the cold cache, not the fault.
       history.answers.length = 0
       await systemClock.sleep(calmMs)
       await inflict(this)
@@ -173,7 +178,7 @@ export class Trial {
     }
     const committed = await this.#committed()
     const last = await this.#lastAnswers(committed)
-    return { ...judge(history, committed, last), ...countsOf(history), convergedMs }
+    return { ...checkHistory(history, committed, last), ...countsOf(history), convergedMs }
   }
 
   /** Whether all cached routes are cached, on all nodes. */
@@ -193,7 +198,7 @@ export class Trial {
     return this.#numbers.get(name)
   }
 
-  /** Changes something without any node's help: by SQL. */
+  /** Changes a register by SQL, bypassing all nodes. */
   async changeBySql(): Promise<void> {
     await this.database.query(
       `update apis set upstream_url = regexp_replace(upstream_url, '[^/]*$', $1) where name = 'sql'`,
@@ -209,14 +214,14 @@ export class Trial {
     }
     if (apart) {
       this.#network = kept(await NodeNetwork.make(this.#size))
-      this.#upstreamDoor = await TcpProxy.to('127.0.0.1', this.upstream.port, this.#here)
-      this.#releases.push(() => this.#upstreamDoor?.stop())
+      this.#upstreamProxy = await TcpProxy.to('127.0.0.1', this.upstream.port, this.#here)
+      this.#releases.push(() => this.#upstreamProxy?.stop())
     }
     if (ownClock) this.#clock = kept(await ClockShift.make())
     if (serverDisk) {
       await this.server.stop()
       this.#serverDisk = kept(await Disk.under(join(this.server.dir, 'data'), serverDisk))
-      // Its files are out of reach once the disk is gone.
+      // Its files are out of reach once the disk is unmounted.
       this.#releases.push(() => this.server.stop())
       await this.server.start()
     }
@@ -271,7 +276,7 @@ export class Trial {
         ...modest,
         ...listen,
         ...(this.#network && { admin_api_insecure: true }),
-        // With the time limits of a node that nobody has tuned.
+        // The nodes use the default timeouts.
         postgres: { ...address, host: this.#here, port: wire.port },
         ...(plugin !== undefined && { custom_plugins: ['./plugin.mjs'] }),
         cluster: { ...cluster, ...(advertise && { advertise }) },
@@ -305,10 +310,10 @@ export class Trial {
   }
 
   get #upstreamUrl(): string {
-    return `http://${this.#here}:${(this.#upstreamDoor ?? this.upstream).port}`
+    return `http://${this.#here}:${(this.#upstreamProxy ?? this.upstream).port}`
   }
 
-  /** Waits until the cluster is whole; how long it took. */
+  /** Waits until the cluster has fully recovered, and returns how long that took. */
   async #settle(): Promise<number> {
     const from = systemClock.monotonic()
     const settled = async () => {
@@ -352,16 +357,16 @@ export class Trial {
     )
   }
 
-  /** All values of all registers, as the log has them. */
+  /** Reads all values of all registers from the event log. */
   async #committed(): Promise<Committed[]> {
     return committedOf(await this.database.query(`select position, body from events order by position`))
   }
 
-  /** What every node shows of every register, once nothing changes any more. */
-  async #lastAnswers(committed: readonly Committed[]): Promise<Answer[]> {
+  /** Reads every register through every node, after the writes have stopped. */
+  async #lastAnswers(committed: readonly Committed[]): Promise<ProxyResponse[]> {
     const values = new Map(committed.map(({ register, value }) => [register, value]))
     const clients = new Clients(this, new History(), new Map())
-    const last: Answer[] = []
+    const last: ProxyResponse[] = []
     for (const register of this.#registers) {
       const newest = values.get(register.name) as string
       for (const node of this.nodes.keys()) last.push(await clients.answer(register, node, newest, newest))

@@ -15,7 +15,7 @@ import {
 import { type Caller, limitHeader, type Sample } from './samples.ts'
 import { allBytes, jsonResult, longNumber, type Servers } from './servers.ts'
 
-export class Trial {
+export class PairRunner {
   readonly #pair: Pair
   readonly #samples: readonly Sample[]
   readonly #number: number

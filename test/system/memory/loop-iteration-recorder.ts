@@ -1,5 +1,5 @@
-// Records the longest turn of the event loop in a node's threads. It measures CPU time, which excludes
-// waiting for a core. The loop delay metric has too few samples to catch every long turn.
+// Records the longest event loop iteration in a node's threads. It measures CPU time, which excludes
+// waiting for a core. The loop delay metric has too few samples to catch every long iteration.
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -17,7 +17,7 @@ const recorder = `
     if (ms >= 10) appendFileSync(new URL('turns', import.meta.url), thread + ' ' + ms + '\\n')
   }, 5).unref()`
 
-export class TurnRecorder {
+export class LoopIterationRecorder {
   readonly #dir: string
   #offset = 0
 
@@ -25,20 +25,20 @@ export class TurnRecorder {
     this.#dir = dir
   }
 
-  static async make(releases: AsyncDisposableStack): Promise<TurnRecorder> {
+  static async make(releases: AsyncDisposableStack): Promise<LoopIterationRecorder> {
     const dir = await mkdtemp(join(tmpdir(), 'troop-turns-'))
     releases.defer(() => rm(dir, { recursive: true }))
     await writeFile(join(dir, 'recorder.mjs'), recorder)
     await writeFile(join(dir, 'turns'), '')
-    return new TurnRecorder(dir)
+    return new LoopIterationRecorder(dir)
   }
 
-  /** For the node to record. */
+  /** The environment variables that make a node record its iterations. */
   get env(): Record<string, string> {
     return { NODE_OPTIONS: `--import=${join(this.#dir, 'recorder.mjs')}` }
   }
 
-  /** Returns the longest turns since the last call. Turns below 10 ms count as 0. */
+  /** Returns the longest iterations since the last call. Those below 10 ms count as 0. */
   async take(): Promise<{ workerMs: number; agentMs: number }> {
     const text = (await readFile(join(this.#dir, 'turns'), 'utf8')).slice(this.#offset)
     this.#offset += text.length

@@ -1,4 +1,4 @@
-// Compares the observations of client and service with the promises of the gateway.
+// Compares the observations of client and service with the guarantees of the gateway.
 import type { BodyPlan, Plan } from './plan.ts'
 import type { Outcome } from './planned-client.ts'
 import type { Attempt } from './planned-service.ts'
@@ -9,20 +9,20 @@ export interface Exchange extends Outcome {
   readonly attempts: readonly Attempt[]
 }
 
-/** @param hasRoom  true if the disk could take all bodies */
-export function* faultsOf(exchange: Exchange, hasRoom: boolean): Generator<string> {
+/** @param hasDiskSpace  true if the disk could take all bodies */
+export function* violationsOf(exchange: Exchange, hasDiskSpace: boolean): Generator<string> {
   const { plan, attempts, status, download } = exchange
-  for (const attempt of attempts) yield* bodyFaultsOf('request', plan.request, attempt)
-  if (download) yield* bodyFaultsOf('response', plan.response, download)
+  for (const attempt of attempts) yield* bodyViolationsOf('request', plan.request, attempt)
+  if (download) yield* bodyViolationsOf('response', plan.response, download)
   const mayRepeat = plan.method === 'PUT' && plan.mishap === 'the service drops the first attempt'
   if (attempts.length > (mayRepeat ? 2 : 1)) yield 'the request was repeated'
-  const needsLength = plan.request.hasLength || (hasRoom && plan.route !== 'streamed')
+  const needsLength = plan.request.hasLength || (hasDiskSpace && plan.route !== 'streamed')
   if (needsLength && attempts.some(({ hasLength }) => !hasLength)) yield 'the request had no length'
-  const mayBeRefused = !hasRoom && !plan.request.hasLength
+  const mayBeRefused = !hasDiskSpace && !plan.request.hasLength
   if (!endsAsPlanned(exchange) && !(mayBeRefused && status === 503)) yield 'the client got another outcome'
 }
 
-function* bodyFaultsOf(name: string, body: BodyPlan, { bytes, wrongBytes, hasEnded }: Reception) {
+function* bodyViolationsOf(name: string, body: BodyPlan, { bytes, wrongBytes, hasEnded }: Reception) {
   if (wrongBytes > 0) yield `the ${name} had wrong bytes`
   if (hasEnded && bytes !== body.bytes) yield `a part of the ${name} passed for the whole`
 }

@@ -1,5 +1,6 @@
-// Guards in TypeScript, in Lua and in a plugin server that run before and after all shipped plugins but
-// pre-function. Each rejects a request that has a header with its name, and removes a header of its own.
+// Custom security plugins in TypeScript, in Lua and in a plugin server that run before and after all shipped
+// plugins but pre-function. Each rejects a request that has a header with its name, and removes its own
+// marker header.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { JsonObject } from '../../../../src/base/json.ts'
@@ -9,11 +10,11 @@ const priorities = { early: 200_000, late: -5000 }
 
 const serverSchema = { fields: [{ config: { type: 'record', fields: [{ word: { type: 'string' } }] } }] }
 
-export const customGuards = Object.keys(priorities).flatMap((turn) =>
+export const customSecurityPlugins = Object.keys(priorities).flatMap((turn) =>
   ['typescript', 'lua', 'server'].map((kind) => `${turn}-${kind}`),
 )
 
-export function luaGuard(name: string): string {
+export function luaSecurityPlugin(name: string): string {
   return `if kong.request.get_header("${name}") then return kong.response.exit(403) end
     kong.service.request.clear_header("${ownHeaderOf(name)}")`
 }
@@ -22,9 +23,9 @@ export function ownHeaderOf(name: string): string {
   return `x-${name}-user`
 }
 
-/** Returns one configuration for each field of a custom guard that takes a reference. */
+/** Returns one configuration for each field of a custom security plugin that takes a reference. */
 export function customReferences(name: string, reference: string): JsonObject[] {
-  if (!customGuards.includes(name)) return []
+  if (!customSecurityPlugins.includes(name)) return []
   if (!name.endsWith('lua')) return [{ word: reference }]
   return [
     { word: reference },
@@ -35,7 +36,7 @@ export function customReferences(name: string, reference: string): JsonObject[] 
 }
 
 /** Returns the value of the setting `custom_plugins`. */
-export async function writeCustomGuards(dir: string): Promise<string[]> {
+export async function writeCustomSecurityPlugins(dir: string): Promise<string[]> {
   const paths: string[] = []
   for (const [turn, priority] of Object.entries(priorities)) {
     const [file, folder] = [join(dir, `${turn}.ts`), join(dir, 'kong', 'plugins', `${turn}-lua`)]
@@ -49,7 +50,7 @@ export async function writeCustomGuards(dir: string): Promise<string[]> {
 }
 
 /** Returns the value of the setting `plugin_servers`. */
-export async function startGuardServers(dir: string, resources: AsyncDisposableStack): Promise<JsonObject> {
+export async function startPluginServers(dir: string, resources: AsyncDisposableStack): Promise<JsonObject> {
   const setting: Record<string, JsonObject> = {}
   for (const [turn, Priority] of Object.entries(priorities)) {
     const [Name, socket] = [`${turn}-server`, join(dir, `${turn}.sock`)]
@@ -81,7 +82,7 @@ function typescriptPlugin(name: string, priority: number): string {
 }
 
 function luaHandler(name: string, priority: number): string {
-  return `return { PRIORITY = ${priority}, VERSION = "1.0.0", access = function() ${luaGuard(name)} end }`
+  return `return { PRIORITY = ${priority}, VERSION = "1.0.0", access = function() ${luaSecurityPlugin(name)} end }`
 }
 
 function luaSchema(name: string): string {

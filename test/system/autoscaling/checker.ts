@@ -1,15 +1,16 @@
-// Decides from HTTP exchanges alone whether a cluster has kept its promise. A history must be shorter than
-// `cluster.ttl_on_failure`, since no row is taken to expire.
-import type { Call, Ending, Exchange, History, Probe, Removal, Write } from './history.ts'
+// Decides from HTTP exchanges alone whether a cluster has kept its guarantee: no lost writes, and no revoked
+// key accepted by a node that confirmed the revocation. A history must be shorter than
+// `cluster.ttl_on_failure`, since the checker assumes that no node's row expires.
+import type { Call, Exchange, FinalState, History, Probe, Removal, Write } from './history.ts'
 
-export interface Verdict {
-  /** Calls that passed with a revoked key, against the promise. */
+export interface CheckResult {
+  /** Calls that passed with a revoked key, in violation of the guarantee. */
   readonly broken: readonly Call[]
   /** Keys whose state in the end is not the confirmed one. */
   readonly lost: readonly string[]
   /** Final calls whose status disagrees with the stored keys. */
   readonly diverged: readonly Call[]
-  /** These numbers tell how much the history proves. */
+  /** These numbers show how much the history proves. */
   readonly counts: {
     readonly writes: number
     readonly confirmed: number
@@ -21,12 +22,12 @@ export interface Verdict {
 }
 
 /**
- * A removed node first catches up and then registers, so writes in between cannot name it. It has three
- * heartbeats for that.
+ * A removed node first catches up and then registers, so writes in between cannot list it as lagging. It has
+ * three heartbeats for that.
  */
 const registrationMs = 3000
 
-export function judge(history: History, ending: Ending): Verdict {
+export function checkHistory(history: History, ending: FinalState): CheckResult {
   const confirmed = history.writes.filter(isConfirmed)
   const revocations = new Map(confirmed.filter(isRevocation).map((write) => [write.key, write]))
   const late = history.calls.flatMap((call) => {
@@ -34,7 +35,7 @@ export function judge(history: History, ending: Ending): Verdict {
     return revocation && revocation.endedAt <= call.sentAt ? { call, revocation } : []
   })
   const passed = late.filter(({ call }) => call.status === 200)
-  const unnamed = passed.filter(({ call, revocation }) => !names(revocation, call.host))
+  const unnamed = passed.filter(({ call, revocation }) => !listsAsLagging(revocation, call.host))
   const broken = unnamed.filter(({ call, revocation }) => !isExcused(call, revocation, history))
   return {
     broken: broken.map(({ call }) => call),
@@ -51,7 +52,7 @@ export function judge(history: History, ending: Ending): Verdict {
   }
 }
 
-/** Only the datastore can have told a node that it lacks the active key. */
+/** A node that reports a missing active key must have reached the datastore. */
 export function lacksKey({ health }: Probe): boolean {
   return health?.datastore?.condition === 'key-missing' || /sealed with the key/.test(health?.reason ?? '')
 }
@@ -64,12 +65,14 @@ function isRevocation({ kind }: Write): boolean {
   return kind === 'revocation'
 }
 
-/** After a list that is cut short, any node may lack the change. */
-function names({ lagging }: Write, host: string): boolean {
+/** If the list of lagging nodes is truncated, any node may lack the change. */
+function listsAsLagging({ lagging }: Write, host: string): boolean {
   return lagging.some((item) => item.startsWith(`${host}_`) || /^\d+ more$/.test(item))
 }
 
-/** Tells whether the node's row was removed before the revocation, and the node has stayed away since. */
+/**
+ * Returns whether the node's row was removed before the revocation, and the node has been unreachable since.
+ */
 function isExcused(call: Call, revocation: Write, { removals, probes }: History): boolean {
   return removals
     .filter((removal) => removal.host === call.host && isConfirmed(removal))
@@ -80,14 +83,14 @@ function isExcused(call: Call, revocation: Write, { removals, probes }: History)
 function showsReturn(probe: Probe, removal: Removal, call: Call, revocation: Write): boolean {
   if (probe.host !== call.host || probe.sentAt < removal.endedAt || probe.endedAt > call.sentAt) return false
   if (lacksKey(probe)) return true
-  // A node that is cut off silently calls its datastore reachable until a timeout ends.
+  // A node that is cut off silently reports its datastore as reachable until a timeout ends.
   const currentAt = probe.sentAt - (probe.health?.freshness ?? Number.POSITIVE_INFINITY)
   if (!probe.health?.datastore?.reachable || currentAt < removal.endedAt) return false
   return revocation.endedAt < currentAt || probe.endedAt + registrationMs < call.sentAt
 }
 
 /** A write without a confirmation may or may not be stored. */
-function findLost(writes: readonly Write[], { initialKeys, storedKeys }: Ending): string[] {
+function findLost(writes: readonly Write[], { initialKeys, storedKeys }: FinalState): string[] {
   const expected = new Map(initialKeys.map((key) => [key, true]))
   for (const write of writes) {
     if (isConfirmed(write)) expected.set(write.key, !isRevocation(write))
