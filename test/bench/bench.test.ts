@@ -9,7 +9,7 @@ interface ToyRun {
   /** Skips the run if the machine lacks something other than a program. */
   readonly requires?: (context: Mocha.Context) => void
   readonly options?: Partial<BenchOptions>
-  /** The output must match each of these. None depends on the speed of the machine. */
+  /** The output must match each of these patterns. No pattern depends on the speed of the machine. */
   readonly prints: readonly RegExp[]
 }
 
@@ -125,7 +125,8 @@ const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
         /tokens \| Troop \| \d+ \(/,
         /deck sync .* 10 entities in \d/,
         /config apply .* 10 entities in \d/,
-        // A lone write causes each kind of work, so a zero means that a count has lost sight of it.
+        // A single write causes each kind of work, so a zero means that a counter no longer detects that
+        // work.
         /One writer \| Troop( \| (?!0\.00)[\d.]+){6} \||Nothing was counted/,
       ],
     },

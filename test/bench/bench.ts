@@ -1,21 +1,22 @@
 // Runs one benchmark: `npm run bench -- <name> [--toy | --quick | --long] [--nodes 3] [--only cost]
-// [--against ../other]`. Each lies beside this file under its name, its parts in a folder of that name, and
-// exports `bench`; toy size shows in seconds that it still works, and says nothing about speed.
+// [--against ../other]`. Each benchmark is a file of that name in this folder, which exports `bench`. Its
+// helpers are in a folder of the same name. `--toy` checks within seconds that a benchmark still works, but
+// does not measure speed.
 import { readdirSync } from 'node:fs'
 import { removeServers } from '../support/datastore/postgres.ts'
 import { exitWithUsage, numberOf, toolArgs } from '../support/tool-args.ts'
 
 export interface BenchOptions {
   readonly toy: boolean
-  /** Fewer rounds, where a benchmark takes most of an hour otherwise. */
+  /** Runs fewer rounds, in benchmarks that otherwise take most of an hour. */
   readonly quick?: boolean | undefined
-  /** More of what takes long, where a benchmark says so. */
+  /** Adds the slow measurements, in benchmarks that have some. */
   readonly long?: boolean | undefined
-  /** Of how many nodes, where a benchmark takes several sizes; default: all of them. */
+  /** The cluster sizes to measure, in benchmarks that have several. Default: all. */
   readonly nodes?: number | undefined
   /** How long `soak` runs. */
   readonly minutes?: number | undefined
-  /** Which parts, where a benchmark has several; default: all of them. */
+  /** The parts to run, in benchmarks that have several. Default: all. */
   readonly only?: readonly string[] | undefined
   /** Other checkouts to compare this one with, where a benchmark can. */
   readonly against?: readonly string[] | undefined
@@ -27,7 +28,7 @@ export interface BenchOptions {
   readonly profile?: string | undefined
   /** A file for a chart in SVG, where a benchmark draws one. */
   readonly chart?: string | undefined
-  /** Told what is measured as soon as it is, where that takes long. */
+  /** Receives each result as soon as it is measured, in benchmarks that take long. */
   readonly report?: (line: string) => void
 }
 

@@ -1,4 +1,4 @@
-// How long a cluster of real nodes takes to make a change known, and to see that a node is gone. The nodes,
+// How long a cluster of real nodes takes to propagate a change, and to detect a failed node. The nodes,
 // their Postgres and the clients share one machine.
 import { availableParallelism, loadavg } from 'node:os'
 import { durable, testServer } from '../support/datastore/postgres.ts'
@@ -11,19 +11,19 @@ import { timeWrites } from './cluster/writes.ts'
 
 interface Plan {
   readonly sizes: readonly number[]
-  /** How often each thing is done. */
+  /** The number of repetitions of each measurement. */
   readonly writes: number
   readonly pulls: number
   readonly faults: number
-  /** Between two faults. */
+  /** The pause between two injected faults. */
   readonly calmMs: number
-  /** Nodes of each size, and what is measured on them. */
+  /** The cluster sizes, and the measurements for each size. */
   readonly fleets: readonly (Omit<FleetOptions, 'size'> & { readonly sections: readonly Section[] })[]
 }
 
 type Section = (fleet: Fleet, plan: Plan, results: Results) => Promise<void>
 
-/** The tables, each with its head. */
+/** The tables, each with its header row. */
 class Results {
   readonly #report: (line: string) => void
   readonly #tables = {
@@ -69,10 +69,10 @@ const full: Plan = {
   faults: 20,
   calmMs: 3000,
   fleets: [
-    { sections: [timeAnswers, timeServed, timeMembers] },
-    // Nobody reads the log but who is told to.
+    { sections: [timeWriteResponses, timeServed, timeMembers] },
+    // Nodes do not poll the change log, so they read it only when they are notified.
     { settings: { heartbeat_interval: '1h' }, sections: [timePushed] },
-    // Probes would tell who has more: whoever pulls first would hurry the others.
+    // Probes would reveal which node is ahead, so the first node to pull would speed up the others.
     { apart: true, sections: [timeNotified, timePulled] },
   ],
 }
@@ -82,7 +82,7 @@ const toySize: Plan = {
   pulls: 1,
   faults: 1,
   calmMs: 500,
-  fleets: [{ sections: [timeAnswers, timeServed, timeNotified, timePushed, timePulled, timeMembers] }],
+  fleets: [{ sections: [timeWriteResponses, timeServed, timeNotified, timePushed, timePulled, timeMembers] }],
 }
 
 /** Some ten minutes instead of most of an hour. */
@@ -108,7 +108,7 @@ export async function bench({ toy, quick, nodes, report = () => {} }: BenchOptio
   }
 }
 
-async function timeAnswers(fleet: Fleet, { writes }: Plan, results: Results): Promise<void> {
+async function timeWriteResponses(fleet: Fleet, { writes }: Plan, results: Results): Promise<void> {
   const { commit, none, all, incomplete } = await timeWrites(fleet, writes)
   const ratio = (times: readonly number[]) => (median(times) / median(commit)).toFixed(2)
   const times = [...p50p99(commit), ...p50p99(none), ...p50p99(all)]
@@ -124,21 +124,26 @@ async function timeServed(fleet: Fleet, { writes }: Plan, results: Results): Pro
 }
 
 function timeNotified(fleet: Fleet, { writes }: Plan, results: Results): Promise<void> {
-  return timeWay(fleet, 'notify', { way: 'commit', rounds: writes }, results)
+  return timeWriteMode(fleet, 'notify', { way: 'commit', rounds: writes }, results)
 }
 
 async function timePushed(fleet: Fleet, { writes }: Plan, results: Results): Promise<void> {
   await fleet.silence()
-  await timeWay(fleet, 'push', { way: 'none', rounds: writes }, results)
+  await timeWriteMode(fleet, 'push', { way: 'none', rounds: writes }, results)
 }
 
 async function timePulled(fleet: Fleet, { pulls }: Plan, results: Results): Promise<void> {
   await fleet.silence()
-  // It takes up to a second: asked without a pause, nodes would do nothing else.
-  await timeWay(fleet, 'pull', { way: 'commit', rounds: pulls, pauseMs: 2 }, results)
+  // Propagation takes up to a second. If nodes were polled without a pause, they would do nothing else.
+  await timeWriteMode(fleet, 'pull', { way: 'commit', rounds: pulls, pauseMs: 2 }, results)
 }
 
-async function timeWay(fleet: Fleet, name: string, options: ServingOptions, results: Results): Promise<void> {
+async function timeWriteMode(
+  fleet: Fleet,
+  name: string,
+  options: ServingOptions,
+  results: Results,
+): Promise<void> {
   const changes = await timeServing(fleet, options)
   const answered = changes.map(({ sentMs, answeredMs }) => answeredMs - sentMs)
   const one = changes.flatMap(({ answeredMs, seenMs }) => seenMs.map((at) => at - answeredMs))
@@ -156,7 +161,7 @@ async function timeMembers(fleet: Fleet, { faults, calmMs }: Plan, results: Resu
   }
 }
 
-/** Four cells: when the first of the others knew, and when the last did. */
+/** Returns four table cells: when the first and when the last of the other nodes detected the change. */
 function firstAndLast(rounds: readonly (readonly number[])[]): readonly string[] {
   const first = rounds.map((times) => Math.min(...times))
   const last = rounds.map((times) => Math.max(...times))

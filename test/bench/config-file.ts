@@ -1,5 +1,6 @@
-// What it takes to apply a large file: the time, the memory, and how long requests and other writes wait
-// meanwhile. `--only unchanged` or `--against` measures just a file that changes nothing, without other load.
+// Measures the cost of applying a large file: the time, the memory, and how long requests and other writes
+// wait meanwhile. `--only unchanged` or `--against` measures just a file that changes nothing, without other
+// load.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
@@ -12,11 +13,11 @@ import { Nginx, type NginxLocation } from '../support/programs/nginx.ts'
 import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
-import { askAtRate } from './config-file/rate.ts'
+import { sendAtRate } from './config-file/rate.ts'
 import { compareUnchanged } from './config-file/unchanged.ts'
 
 const requestsPerS = 200
-/** Between the other writes. They take their processor time from the apply. */
+/** The pause between the concurrent writes, which compete with the apply for CPU time. */
 const writePauseMs = 100
 
 const header = '_format_version: "3.0"\n'
@@ -25,7 +26,7 @@ const columns = ['s', 'longest other write, s', 'p99 before, ms', 'p99 meanwhile
 
 export async function bench(options: BenchOptions): Promise<string> {
   const { toy, quick, only, against = [], report = () => {} } = options
-  // Each has two routes and two plugins.
+  // Each service has two routes and two plugins.
   const services = toy ? 10 : 4000
   if (against.length === 0 && !only?.includes('unchanged')) return measureUnderLoad(services, options)
   return compareUnchanged({
@@ -43,15 +44,15 @@ async function measureUnderLoad(services: number, options: BenchOptions): Promis
   if (!nginx) return 'needs nginx: nothing was measured'
   const quietMs = toy ? 300 : 6000
   await using releases = new AsyncDisposableStack()
-  // The default of Postgres. Tests have less.
+  // The Postgres default. Tests use a lower value.
   const server = await testServer({ ...durable, shared_buffers: '128MB' })
   releases.defer(() => server.remove())
   const database = await server.database()
-  // In a process of its own: this one stands still while it reads the report of an apply.
-  const upstream = await Nginx.start(nginx, answering)
+  // The load runs in a separate process, since this process blocks while it reads the report of an apply.
+  const upstream = await Nginx.start(nginx, upstreamConfig)
   releases.defer(() => upstream.stop())
   const { host, port, user, password, database: name } = database
-  // With the usual time limits.
+  // Uses the default timeouts.
   const node = await NodeProcess.start(database, { postgres: { host, port, user, password, database: name } })
   releases.defer(() => node.remove())
   await apply(
@@ -65,11 +66,11 @@ async function measureUnderLoad(services: number, options: BenchOptions): Promis
     update: applying(fileOf(services, 81)),
     none: applying(fileOf(services, 81)),
     delete: applying(fileOf(1, 81)),
-    // What the machine does to requests if any program takes a core.
+    // Measures how requests are affected if any other program occupies a core.
     control: () => keepCoreBusy(quietMs),
   }).filter(([name]) => only?.includes(name) ?? true)
 
-  // The first requests wait for the compiler.
+  // The first requests wait for the JIT compiler.
   await measure(node, () => systemClock.sleep(quietMs), quietMs)
   const results = new Map(cases.map(([name]) => [name, [] as number[][]]))
   for (let round = 0; round < (toy || quick ? 1 : 5); round++) {
@@ -86,14 +87,14 @@ async function measureUnderLoad(services: number, options: BenchOptions): Promis
   return markdownTable([[`${services * 5} entities`, ...columns], ...rows])
 }
 
-function answering({ port }: NginxLocation): string {
+function upstreamConfig({ port }: NginxLocation): string {
   return `keepalive_requests 1000000000;
     server { listen 127.0.0.1:${port}; location / { return 200 "${'x'.repeat(128)}"; } }`
 }
 
 /**
- * Returns the figures of `columns`. The usual latency is that right before the work, since it drifts on
- * shared machines.
+ * Returns the figures of `columns`. The baseline latency is measured right before the work, since it drifts
+ * on shared machines.
  */
 async function measure(node: NodeProcess, work: () => Promise<unknown>, quietMs: number): Promise<number[]> {
   const timed = timeAfter(quietMs, work)
@@ -101,7 +102,7 @@ async function measure(node: NodeProcess, work: () => Promise<unknown>, quietMs:
   const plan = { port, path: '/asked', headers: {}, requestsPerS, seconds: 120, connections: 20 }
   const [{ startMs, endMs }, { dueMs, tookMs }, longestWriteMs] = await Promise.all([
     timed,
-    askAtRate(plan, timed),
+    sendAtRate(plan, timed),
     writeUntil(node, timed),
   ])
   const p99Of = (isIn: (ms: number) => boolean) =>
@@ -121,7 +122,7 @@ async function timeAfter(quietMs: number, work: () => Promise<unknown>) {
   const startMs = systemClock.monotonic()
   await work()
   const endMs = systemClock.monotonic()
-  // The node may still be busy with it.
+  // The node may still be busy with the work.
   await systemClock.sleep(quietMs / 4)
   return { startMs, endMs }
 }
@@ -150,7 +151,7 @@ async function apply(node: NodeProcess, text: string, options: object = {}): Pro
   if (status !== 200) throw new Error(`${status} ${reply.slice(0, 1000)}`)
 }
 
-/** Returns the ms of the slowest. */
+/** Returns the duration of the slowest write, in milliseconds. */
 async function writeUntil(node: NodeProcess, end: Promise<unknown>): Promise<number> {
   let isOver = false
   void Promise.allSettled([end]).then(() => {

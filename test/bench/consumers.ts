@@ -1,5 +1,5 @@
-// What a request costs when its caller is not in the cache, beside other checkouts and Kong. README.md in
-// this folder describes the scenarios.
+// Measures what a request costs when its caller is not in the cache, compared with other checkouts and Kong.
+// README.md in this folder describes the scenarios.
 import { resolve } from 'node:path'
 import { systemClock } from '../../src/base/clock.ts'
 import { quietMs } from '../../src/base/threads/memory-release.ts'
@@ -14,11 +14,11 @@ import { uniform, zipf } from './consumers/population.ts'
 import { build } from './container/installation.ts'
 import { nameOf } from './everyday/contenders.ts'
 import { Cores } from './everyday/cores.ts'
-import { setStage } from './everyday/stage.ts'
+import { setUpStage } from './everyday/stage.ts'
 import { trafficOf } from './everyday/traffic.ts'
 
 interface Scenario extends Omit<Setup, 'upstreamPort'> {
-  /** Follows the number of callers in the table. */
+  /** Scales with the number of callers in the table. */
   readonly detail: string
   /** The consumers that send requests. Default: all. */
   readonly active?: number
@@ -66,7 +66,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
 /** The callers of a cached request, and the consumers of the node whose memory is measured. */
 const few = 100
 
-/** A thread returns memory after a whole quiet time, which can begin one such time late. */
+/** A thread releases memory after a full idle period, which can begin up to one such period late. */
 const restMs = 3.2 * quietMs
 
 const plans = {
@@ -97,7 +97,7 @@ export async function bench(options: BenchOptions): Promise<string> {
   const { machine } = new Cores(options.toy)
   await using releases = new AsyncDisposableStack()
   const run = {
-    upstreamPort: (await setStage(nginx, releases)).upstreamPortOf(trafficOf('http')),
+    upstreamPort: (await setUpStage(nginx, releases)).upstreamPortOf(trafficOf('http')),
     contenders: await contendersOf(options, releases),
     plan: plans[options.toy ? 'toy' : options.quick ? 'quick' : 'full'],
   }
@@ -136,7 +136,7 @@ async function compareCosts(run: Run, scenario: Scenario): Promise<string[][]> {
   const { plan } = run
   const consumers = Math.min(scenario.consumers, plan.consumersMax)
   const active = Math.min(scenario.active ?? consumers, consumers)
-  // Kong has no local copy, and a join does not concern it.
+  // Kong has no local copy, and a joining node does not affect it.
   const concernsKong = scenario.hasCopy && !scenario.isAfterJoin
   const contenders = run.contenders.filter(({ isTroop }) => isTroop || concernsKong)
   const [loads, cachedLoads]: [Load[], Load[]] = [[], []]

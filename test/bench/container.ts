@@ -1,5 +1,5 @@
-// What a node takes with and without a limit on its memory, beside other checkouts and Kong. README.md in
-// this folder describes the parts.
+// Measures the memory and CPU time of a node with and without a limit on its memory, compared with other
+// checkouts and Kong. README.md in this folder describes the parts.
 import { resolve } from 'node:path'
 import { quietMs } from '../../src/base/threads/memory-release.ts'
 import { markdownTable } from '../support/measure.ts'
@@ -14,18 +14,18 @@ import { build, describe, install, type Size } from './container/installation.ts
 import { nameOf } from './everyday/contenders.ts'
 import { Cores } from './everyday/cores.ts'
 import { compareCosts, multipleOf, type Result } from './everyday/costs.ts'
-import { type SplitStage, setSplitStage } from './everyday/stage.ts'
+import { type SplitStage, setUpSplitStage } from './everyday/stage.ts'
 import { trafficOf } from './everyday/traffic.ts'
 import { cpuUsOf, sumOf } from './everyday/turns.ts'
 
 interface Run extends BenchOptions {
   readonly stage: SplitStage
   readonly checkouts: readonly string[]
-  /** By checkout. */
+  /** One for each checkout. */
   readonly bundles: ReadonlyMap<string, string>
   /**
-   * A thread gives memory back after a whole quiet time, which can begin one such time late. Then the process
-   * does.
+   * A thread releases memory after a full idle period, which can begin up to one such period late. The
+   * process releases it after that.
    */
   readonly restMs: number
 }
@@ -44,7 +44,7 @@ export async function bench(options: BenchOptions): Promise<string> {
   const nginx = findProgram('nginx')
   if (nginx === undefined) return 'needs nginx: nothing was measured'
   await using releases = new AsyncDisposableStack()
-  const stage = await setSplitStage(nginx, new Cores(options.toy), releases)
+  const stage = await setUpSplitStage(nginx, new Cores(options.toy), releases)
   const checkouts = [...(options.against ?? []).map((checkout) => resolve(checkout)), root]
   const bundles = new Map<string, string>()
   for (const checkout of checkouts) bundles.set(checkout, await build(checkout, releases))
@@ -122,7 +122,7 @@ function costOf(result: Result, base: Result): string {
 
 async function bursts(run: Run): Promise<string> {
   await using releases = new AsyncDisposableStack()
-  // A large heap is collected in steps first, which takes up to three quiet times more.
+  // A large heap is collected in steps first, which takes up to three more idle periods.
   const amounts = run.toy ? { webSockets: 10, consumers: 10 } : { webSockets: 9000, consumers: 9000 }
   return await measureBursts(run.stage, await installAll(run, releases), {
     ...amounts,

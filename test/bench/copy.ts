@@ -1,6 +1,6 @@
-// What the local copy costs for N and 10 N credentials: the time and the disk of the fill, the memory of the
-// process, and a lookup while Postgres is away. The key filter is off, since its memory grows with the keys
-// and has its own limit.
+// Measures what the local copy (a node's on-disk replica of the configuration) costs for N and 10 N
+// credentials: the time and disk space to fill it, the memory of the process, and a lookup while Postgres is
+// unreachable. The key filter is off, since its memory grows with the keys and has its own limit.
 //
 // The peak includes garbage, for which V8 grows its young generation up to a fixed size. Only the retained
 // heap is data.
@@ -58,7 +58,7 @@ export async function bench({ toy, quick }: BenchOptions): Promise<string> {
   return table(rows)
 }
 
-/** The rows get no events, which would take a minute per million. */
+/** The rows get no change log events, which would take a minute per million. */
 async function addCredentials(test: TestDatabase, count: number): Promise<void> {
   await test.query('alter table keyauth_credentials disable trigger log_change')
   await test.query(`
@@ -97,7 +97,7 @@ async function bytesIn(folder: string): Promise<number> {
   return files.reduce((sum, { size }) => sum + size, 0)
 }
 
-/** Each key is used once, so no answer comes from the cache. */
+/** Each key is used once, so no result comes from the cache. */
 async function timeLookups(node: CopyNode, count: number): Promise<readonly number[]> {
   node.isUnreachable = true
   const times: number[] = []

@@ -20,7 +20,7 @@ interface Response {
 }
 
 /** Resolves with the number of responses to one request on each slot. */
-async function askOnce(traffic: Traffic, status: number, body: Buffer): Promise<number> {
+async function requestOnce(traffic: Traffic, status: number, body: Buffer): Promise<number> {
   const respond = (_request: unknown, response: Response) => {
     response.statusCode = status
     response.end(body)
@@ -38,29 +38,29 @@ async function askOnce(traffic: Traffic, status: number, body: Buffer): Promise<
 }
 
 for (const traffic of ['http', 'http2'].map(trafficOf))
-  describe(`everyday load over ${traffic.name}`, () => {
+  describe(`benchmark load client over ${traffic.name}`, () => {
     const { responseBody } = browsing
 
     it('counts the expected responses', async () => {
-      expect(await askOnce(traffic, 200, responseBody)).to.equal(50)
+      expect(await requestOnce(traffic, 200, responseBody)).to.equal(50)
     })
 
-    it('fails at another status', async () => {
-      expect(await askOnce(traffic, 429, responseBody).catch(String)).to.include('unexpected response')
+    it('throws for an unexpected status', async () => {
+      expect(await requestOnce(traffic, 429, responseBody).catch(String)).to.include('unexpected response')
     })
 
-    it('fails at another body', async () => {
+    it('throws for an unexpected body', async () => {
       const other = Buffer.from(responseBody).reverse()
-      expect(await askOnce(traffic, 200, other).catch(String)).to.include('unexpected response')
+      expect(await requestOnce(traffic, 200, other).catch(String)).to.include('unexpected response')
     })
 
-    it('fails at a body that lacks its end', async () => {
+    it('throws for a truncated body', async () => {
       const other = responseBody.subarray(0, -1)
-      expect(await askOnce(traffic, 200, other).catch(String)).to.include('unexpected response')
+      expect(await requestOnce(traffic, 200, other).catch(String)).to.include('unexpected response')
     })
   })
 
-describe('everyday upstream for bodies', () => {
+describe('benchmark upstream that verifies request bodies', () => {
   const server = createBodyUpstream()
   before(() => once(server.listen(0, '127.0.0.1'), 'listening'))
   after(() => void server.close())
@@ -85,14 +85,14 @@ describe('everyday upstream for bodies', () => {
       expect(await send(id)).to.equal('accepted')
     })
 
-    it(`refuses the body of ${id} with another last byte`, async () => {
+    it(`rejects the body of ${id} if its last byte differs`, async () => {
       const change = (body: Buffer) => Buffer.concat([body.subarray(0, -1), Buffer.of(~(body.at(-1) ?? 0))])
       expect(await send(id, change)).to.include('unexpected response')
     })
   }
 })
 
-describe('everyday results', () => {
+describe('result tables and chart of the everyday benchmark', () => {
   const resultOf = (name: string, cpuMs: number, tookMs: number[] = []) => {
     const batch = { requests: 1000, cpuMs, wallMs: cpuMs, loadCpuMs: 20 }
     return { name, batches: [batch, batch], tookMs }
@@ -113,7 +113,7 @@ describe('everyday results', () => {
     { traffic: trafficOf('jwt'), results: [resultOf('nginx', 25), ...nodes], pacedPerS: undefined },
   ]
 
-  it('lists multiples of nginx, the ratio to another checkout, and a dash for a missing peer', () => {
+  it("lists costs as multiples of nginx's, the ratio to another checkout, and a dash for a missing peer", () => {
     expect(tablesOf(comparisons))
       .to.include('| HTTP/2 | **1.5** | 75 | 5.0 | 2.0 | 3.0 | 0.50 ± 0.00 |')
       .and.include('| jwt, 10,000 callers | **3.0** | 75 | – | – | 6.0 | 0.50 ± 0.00 |')
@@ -124,7 +124,7 @@ describe('everyday results', () => {
     expect(tablesOf(comparisons)).to.include('| 6,000 | 1,000 | 9.90 / 9.99 | 9.90 / 9.99 | overloaded |')
   })
 
-  it('gives the ratio to Kong, and no times for a peer that takes no part in a row', () => {
+  it('gives the ratio to Kong, and no times for a peer that was not measured for that row', () => {
     const results = [resultOf('nginx', 50, times), resultOf('Kong', 300), ...nodes]
     const tables = tablesOf([...comparisons, { traffic: trafficOf('plugins'), results, pacedPerS: 4000 }])
     expect(tables)
@@ -133,7 +133,7 @@ describe('everyday results', () => {
       .and.include('| 4,000 | 1,000 | 9.90 / 9.99 | 9.90 / 9.99 | – | – |')
   })
 
-  it('draws bars in proportion, and describes them in words', () => {
+  it('draws bars in proportion, and describes them in alternative text', () => {
     const chart = chartOf(comparisons)
     const widths = [...chart.matchAll(/<rect x[^>]* width="(\d+)"/g)].map(([, width]) => Number(width))
     expect(widths.map((width) => width / (widths[1] as number))).to.deep.equal([0.3, 1, 0.6])
@@ -144,12 +144,12 @@ describe('everyday results', () => {
 describe('note on how busy the proxies were', () => {
   const full = { traffic: 'HTTP/2', proxy: 'nginx', percent: 90 }
 
-  it('names the rows in which the base waited, and warns of their multiples', () => {
+  it('lists the rows in which the baseline proxy was partly idle, and warns about their ratios', () => {
     const note = busyNote([full, { ...full, traffic: 'unary gRPC', percent: 89 }], 'nginx')
     expect(note).to.include('could not keep nginx fully busy with: unary gRPC (89 %).').and.include('too low')
   })
 
-  it('does not doubt the multiples if only another proxy waited', () => {
+  it('does not warn about the ratios if only a proxy other than the baseline was partly idle', () => {
     const note = busyNote([full, { ...full, proxy: 'haproxy', percent: 60 }], 'nginx')
     expect(note).to.include('could not keep haproxy').and.include('kept nginx fully busy')
   })

@@ -1,6 +1,6 @@
-// What everyday traffic costs a node with one worker, beside Kong, nginx, HAProxy, Traefik, Caddy and bare
-// Node: TLS, HTTP/2, plugins, bodies and WebSockets. README.md in this folder describes the method and the
-// options.
+// Measures what everyday traffic costs a node with one worker, compared with Kong, nginx, HAProxy, Traefik,
+// Caddy and bare Node: TLS, HTTP/2, plugins, bodies and WebSockets. README.md in this folder describes the
+// method and the options.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { quietMs } from '../../src/base/threads/memory-release.ts'
@@ -8,12 +8,12 @@ import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
 import { chartOf } from './everyday/chart.ts'
-import { type Field, nameOf } from './everyday/contenders.ts'
+import { type Lineup, nameOf } from './everyday/contenders.ts'
 import { Cores } from './everyday/cores.ts'
 import { type Comparison, compareCosts, type Plan } from './everyday/costs.ts'
 import { type Peer, peers } from './everyday/peers.ts'
 import { profileWorker } from './everyday/profile.ts'
-import { type SplitStage, setSplitStage } from './everyday/stage.ts'
+import { type SplitStage, setUpSplitStage } from './everyday/stage.ts'
 import { detailsOf, tablesOf } from './everyday/tables.ts'
 import { type Traffic, trafficOf, traffics } from './everyday/traffic.ts'
 
@@ -34,7 +34,7 @@ export async function bench(options: BenchOptions): Promise<string> {
   const chosen = (options.only ?? (options.toy ? toyTraffics : undefined))?.map(trafficOf) ?? traffics
   const plan = options.toy ? plans.toy : options.quick ? plans.quick : plans.full
   await using releases = new AsyncDisposableStack()
-  const stage = await setSplitStage(nginx, new Cores(options.toy), releases)
+  const stage = await setUpSplitStage(nginx, new Cores(options.toy), releases)
   const result =
     options.profile === undefined
       ? await compare(stage, chosen, plan, options)
@@ -43,7 +43,7 @@ export async function bench(options: BenchOptions): Promise<string> {
 }
 
 async function compare(stage: SplitStage, chosen: readonly Traffic[], plan: Plan, options: BenchOptions) {
-  const field = fieldOf(options)
+  const field = lineupOf(options)
   const { chart } = options
   if (chart !== undefined) await mkdir(dirname(chart), { recursive: true })
   const comparisons: Comparison[] = []
@@ -66,7 +66,7 @@ async function profile(stage: SplitStage, chosen: readonly Traffic[], plan: Plan
   return tables.join('\n\n')
 }
 
-function fieldOf({ peers: names = Object.keys(peers), against = [] }: BenchOptions): Field {
+function lineupOf({ peers: names = Object.keys(peers), against = [] }: BenchOptions): Lineup {
   const installed = names.flatMap((name) => {
     if (name === 'none') return []
     if (!(name in peers))

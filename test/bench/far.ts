@@ -1,27 +1,27 @@
-// Two datacenters 80 ms apart, with Postgres in the first: the round trips to Postgres that a node in the
-// second waits for, and a cut between them.
+// Simulates two datacenters 80 ms apart, with Postgres in the first. Measures the round trips to Postgres
+// that a node in the second waits for, and the effect of a network partition between them.
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { markdownTable, median } from '../support/measure.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import type { BenchOptions } from './bench.ts'
-import { measureCut } from './far/cut.ts'
 import { apply, Datacenters, guardedRoute, succeeds } from './far/datacenters.ts'
+import { measurePartition } from './far/partition.ts'
 
 /** Longer than the time after which unused connections close. The node also fills its copy meanwhile. */
 const quietMs = 13_000
 
-/** Requests that arrive together after the quiet time. */
+/** Requests that arrive together after the idle period. */
 const burst = 3
 
-/** By task: round trips in a row, and milliseconds. */
+/** By task: sequential round trips, and milliseconds. */
 type Results = Map<string, string>
 
 /** The parts for `--only` are `round-trips` and `cut`. */
 export async function bench({ toy, only = ['round-trips', 'cut'] }: BenchOptions): Promise<string> {
   const tables: string[] = []
   if (only.includes('round-trips')) tables.push(await compareProfiles(toy))
-  if (only.includes('cut')) tables.push(await measureCut(toy))
+  if (only.includes('cut')) tables.push(await measurePartition(toy))
   return tables.join('\n\n')
 }
 

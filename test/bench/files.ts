@@ -15,14 +15,14 @@ type Tool = readonly [name: string, apply: (path: string) => Promise<unknown>]
 
 interface Run {
   readonly ms: number
-  /** Transactions. */
+  /** The number of transactions. */
   readonly writes: number
 }
 
 interface Round {
   readonly created: Run
   readonly changed: Run
-  /** Entities after a file whose last plugin the gateway refuses. */
+  /** The number of entities that remain after applying a file whose last plugin the gateway rejects. */
   readonly left: number
 }
 
@@ -58,7 +58,7 @@ export async function bench({ toy }: BenchOptions): Promise<string> {
       return { ms, writes: count }
     }
     const results = new Map<Tool, Round[]>(tools.map((tool) => [tool, []]))
-    // In turns, so that a slow moment of the machine hits all.
+    // The tools alternate, so that a slow moment of the machine affects all of them.
     for (let round = 0; round < (toy ? 1 : 3); round++) {
       for (const [tool, rounds] of results) {
         await clear(group)

@@ -1,5 +1,5 @@
-// What up to a hundred real nodes cost on a small Postgres, and whether they keep their promise through
-// faults. README.md describes the method.
+// Measures what up to a hundred real nodes cost on a small Postgres, and whether every node serves each
+// acknowledged write during faults. README.md describes the method.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { availableParallelism, loadavg, tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
@@ -40,7 +40,7 @@ const toySize: Plan = {
 
 const parts = ['costs', 'faults']
 
-/** @throws if a gate of `faults` is not met; the message has all tables */
+/** @throws if a pass criterion of `faults` is not met; the message has all tables */
 export async function bench(options: BenchOptions): Promise<string> {
   const { toy, quick, nodes, only = parts, against = [], report = () => {} } = options
   const unknown = only.find((part) => !parts.includes(part))
@@ -68,7 +68,9 @@ export async function bench(options: BenchOptions): Promise<string> {
   }
 }
 
-/** Bundles another checkout in a new folder of `dir`. One from before the bundle runs its sources. */
+/**
+ * Bundles another checkout in a new folder of `dir`. A checkout that predates bundling runs from its sources.
+ */
 async function versionAt(checkout: string, dir: string): Promise<Version> {
   const name = basename(checkout)
   if (!buildFolderOf(checkout)) return { name, how: { checkout } }

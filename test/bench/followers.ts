@@ -1,5 +1,5 @@
-// A thousand light followers on real links to two real control planes: what they cost, how long a write
-// takes, and how soon all links return. README.md describes the method.
+// Links a thousand light followers (minimal data planes) to two real control planes. Measures what they cost,
+// how long a write takes, and how soon all links reconnect. README.md describes the method.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { availableParallelism, loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +15,9 @@ import { loadHead, measureLoad } from './followers/load-meter.ts'
 
 interface Plan {
   readonly followers: number
-  /** The time before a phase, in which the last one dies down and unused connections to Postgres close. */
+  /**
+   * The time before a phase, in which the previous phase winds down and unused connections to Postgres close.
+   */
   readonly settleMs: number
   readonly idleMs: number
   readonly writes: number
@@ -30,7 +32,7 @@ const toySize: Plan = { followers: 4, settleMs: 0, idleMs: 1000, writes: 3 }
 const controlPlanes = 2
 /** Bounds each wait for all followers, however starved the machine is. */
 const waitLimitMs = 600_000
-/** Between two writes, so that followers do not handle several as one. */
+/** The pause between two writes, so that followers do not batch them. */
 const pauseMs = 200
 
 export async function bench({ toy, quick, nodes, report = () => {} }: BenchOptions): Promise<string> {

@@ -1,4 +1,5 @@
-// What `invalidation: cluster` of proxy-cache costs on three nodes: for a write, for a hit, and in hit rate.
+// Measures what `invalidation: cluster` of proxy-cache costs on three nodes: for a write, for a hit, and in
+// hit rate.
 import { type Dispatcher, Pool } from 'undici'
 import { systemClock } from '../../src/base/clock.ts'
 import { inMs, markdownTable, median } from '../support/measure.ts'

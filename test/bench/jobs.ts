@@ -1,5 +1,5 @@
-// Admin jobs beside many consumers: the time of a small apply against that on an empty gateway, and the
-// memory of a full export. The command runs within the node's memory limit.
+// Measures admin jobs on a gateway with many consumers: the time of a small apply against that on an empty
+// gateway, and the memory of a full export. The command runs within the node's memory limit.
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../../src/base/clock.ts'
@@ -45,7 +45,7 @@ async function measure(program: Launch, crowd: Crowd, turns: number): Promise<st
   return [String(crowd.consumers), `${crowd.limitMb} MB`, ...ratios, `${seconds} s`, ...sizes]
 }
 
-/** The nodes take turns, so that both meet the same load of the machine. */
+/** The nodes alternate, so that both run under the same machine load. */
 async function compareApplies(
   node: CrowdedNode,
   empty: CrowdedNode,

@@ -10,12 +10,12 @@ import type { BenchOptions } from './bench.ts'
 
 const [first, second] = [testKey('first'), testKey('second')]
 
-/** The writes take their processor time from the activation. */
+/** The pause between writes, which compete with the activation for CPU time. */
 const writePauseMs = 50
 
 export async function bench({ toy, quick, long, report = () => {} }: BenchOptions): Promise<string> {
   await using servers = new AsyncDisposableStack()
-  // The default of Postgres. Tests have less.
+  // The Postgres default. Tests use a lower value.
   const server = await testServer({ ...durable, shared_buffers: '128MB' })
   servers.defer(() => server.remove())
   const rows = [['API keys', 'Switching on stops writes for, s', 'Rotating, s']]
@@ -23,7 +23,7 @@ export async function bench({ toy, quick, long, report = () => {} }: BenchOption
     await using releases = new AsyncDisposableStack()
     const database = releases.adopt(await server.database(), (made) => made.drop())
     await addKeys(database, count)
-    // The first fill of a copy would take a minute per million keys, and compete with the activation.
+    // The first fill of a local copy would take a minute per million keys, and compete with the activation.
     const settings = {
       keyring_keys: [first.text, second.text],
       cluster: { ...patientCluster, start_without_postgres: 'never' },
@@ -41,7 +41,10 @@ export async function bench({ toy, quick, long, report = () => {} }: BenchOption
   return markdownTable(rows)
 }
 
-/** The consumers have events, so the datastore is not new, and takes no key by itself. */
+/**
+ * The consumers have change log events, so the datastore does not count as new, and does not activate a key
+ * automatically.
+ */
 async function addKeys(database: TestDatabase, count: number): Promise<void> {
   await database.query(
     `insert into gateway_consumers (id, username) select md5('c' || i)::uuid, 'user-' || i from generate_series(0, 99) i`,

@@ -1,4 +1,4 @@
-// What a request costs that rate-limiting counts in Postgres or in Redis.
+// Measures the cost of a request that rate-limiting counts in Postgres or in Redis.
 import { Pool } from 'undici'
 import { systemClock } from '../../src/base/clock.ts'
 import { inMs, markdownTable, median } from '../support/measure.ts'

@@ -1,4 +1,4 @@
-// How far what a cache believes to hold is from what its entries take of the heap, kind by kind.
+// Compares a cache's estimate of its size with the actual heap use of its entries, for each kind of entry.
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -13,7 +13,7 @@ export async function bench(): Promise<string> {
   return table([['entries', 'made by', 'heap bytes', 'estimated', 'ratio'], ...rows])
 }
 
-/** Measured in a process of its own, where nothing else comes and goes. */
+/** Measures in a separate process, where nothing else allocates or frees memory. */
 export async function heapUses(): Promise<readonly HeapUse[]> {
   const file = join(import.meta.dirname, '../support/catalog/heap-use.ts')
   const { stdout } = await promisify(execFile)(process.execPath, ['--expose-gc', file])

@@ -1,5 +1,5 @@
-// What a sick service or a crowd does to a node with one worker, beside nginx and HAProxy with the same limit
-// of connections. README.md in this folder describes the method.
+// Measures how an unhealthy service or too many clients affect a node with one worker, compared with nginx
+// and HAProxy with the same limit of connections. README.md in this folder describes the method.
 import { resolve } from 'node:path'
 import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
@@ -19,7 +19,7 @@ const busy: BusyPlan = { clients: 500, warmUpS: 8, seconds: 12 }
 const plans = {
   toy: {
     neighbour: { connections: 20, faults: faultNames.slice(-1), warmUpS: 0, rounds: 1, seconds: 0.5 },
-    // A shorter run of wrk has no whole second.
+    // A shorter run of wrk covers no full second.
     crowd: { connections: 10, warmUpS: 0, fittingS: 2, probeS: 0.2, seconds: 2 },
     busy: { clients: 10, warmUpS: 0, seconds: 2 },
   },

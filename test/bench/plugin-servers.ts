@@ -1,4 +1,5 @@
-// The CPU time of a node for a request with a guard in Go, as a multiple of that for a plain request.
+// The CPU time of a node for a request with a security plugin written in Go, as a multiple of that for a
+// plain request.
 import { Pool } from 'undici'
 import { markdownTable, median } from '../support/measure.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
@@ -22,7 +23,7 @@ export async function bench({ toy, quick, report }: BenchOptions): Promise<strin
     for (const one of results) one.costs.push(await measure(node, one, toy ? 2 : 250))
     report?.(results.map(({ title, costs }) => `${title}: ${costs[round]?.toFixed(0)} µs`).join(', '))
   }
-  // The first round warms the compiler up.
+  // The first round warms up the JIT compiler.
   const costs = results.map((one) => median(one.costs.slice(1)))
   const rows = costs.map((cost, index) => [
     `${cases[index]?.title}`,

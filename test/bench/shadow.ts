@@ -1,4 +1,5 @@
-// The p99 and the CPU time of requests to 10,000 routes, with and without a shadow run.
+// The p99 and the CPU time of requests to 10,000 routes, with and without a shadow run (which tries a planned
+// configuration on live requests).
 import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -69,7 +70,10 @@ async function startNode(releases: AsyncDisposableStack, checkout: string, load:
   return node
 }
 
-/** The response begins with the run, so the load meets the copying of the tables, but not the planning. */
+/**
+ * The response begins with the run, so the load overlaps with the copying of the tables, but not the
+ * planning.
+ */
 async function measureShadowed(node: NodeProcess, load: Load): Promise<Figures> {
   const text = JSON.stringify({ _format_version: '3.0', routes: [{ name: 'new', paths: ['~/r1\\d*/'] }] })
   const response = await fetch(`${node.gatewayAdmin}/config/plan`, {

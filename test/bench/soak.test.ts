@@ -24,7 +24,7 @@ function tallyOf(error: Error, tookMs: number, times = 1): Tally {
   return tally
 }
 
-describe('verdict on a soak', () => {
+describe('evaluation of a soak test run', () => {
   const timeout = new UnexpectedResponse('timed out', 504)
 
   it('passes if memory grows only in the first half', () => {
@@ -39,7 +39,7 @@ describe('verdict on a soak', () => {
     expect(text).to.include('Failed: "resident MB" of node 1 has grown; "open files" of node 1 has grown.')
   })
 
-  it('fails if the memory at rest grows in the second half', () => {
+  it('fails if the idle memory grows in the second half', () => {
     const textOf = (mbs: number[]) => {
       const atRest = mbs.map((mb, i) => ({ atMs: i * 600_000, budgetsMb: [mb, 200] }))
       return verdictOf(new Tally(), readingsOf(), undefined, atRest).text
@@ -65,12 +65,12 @@ describe('verdict on a soak', () => {
     expect([passes(1), passes(10)]).to.deep.equal([true, false])
   })
 
-  it('judges no growth in a short run, and says so', () => {
+  it('does not evaluate growth in a short run, and reports that', () => {
     const readings = readingsOf((minute) => ({ residentMb: 100 * minute })).slice(0, 6)
     expect(verdictOf(new Tally(), readings).text).to.match(/Passed: .* too short to judge growth/)
   })
 
-  it('lets a fault excuse a failed change, but neither an outdated response nor a failure of the load', () => {
+  it('tolerates a failed change during an injected fault, but not a stale response or a failed proxy request', () => {
     const passes = (of: 'load' | 'change', status: number) => {
       const tally = new Tally()
       tally.fail(of, 'a key', new UnexpectedResponse('other', status))
@@ -84,19 +84,19 @@ describe('verdict on a soak', () => {
     ])
   })
 
-  it('fails if most writes name a lagging node', () => {
+  it('fails if most writes report a lagging node', () => {
     const tally = Object.assign(new Tally(), { writes: 100, incomplete: 51 })
     expect(verdictOf(tally, readingsOf()).text).to.include('Failed: most writes named a lagging node')
   })
 
-  it('fails at a wrong body or a refused caller, however slow the round was', () => {
+  it('fails for a wrong body or a rejected caller, however slow the round was', () => {
     for (const status of [200, 401]) {
       const { text } = verdictOf(tallyOf(new UnexpectedResponse('other', status), slowMs), readingsOf())
       expect(text).to.include('1 wrong responses').and.include('Failed')
     }
   })
 
-  it('excuses a timeout or a closed connection only in a slow round', () => {
+  it('tolerates a timeout or a closed connection only in a slow round', () => {
     for (const error of [timeout, new Error('closed')]) {
       expect(verdictOf(tallyOf(error, slowMs), readingsOf()).hasPassed).to.equal(true)
       expect(verdictOf(tallyOf(error, quickMs), readingsOf()).hasPassed).to.equal(false)

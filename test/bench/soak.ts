@@ -1,5 +1,5 @@
-// Whether three nodes stay as they are under all kinds of everyday traffic, Lua, writes, reloads and faults.
-// README.md in this folder describes the method.
+// Checks that the resource use of three nodes stays stable under all kinds of everyday traffic, Lua, writes,
+// reloads and faults. README.md in this folder describes the method.
 import { truncate } from 'node:fs/promises'
 import { systemClock, withTimeout } from '../../src/base/clock.ts'
 import { markdownTable, median } from '../support/measure.ts'
@@ -9,7 +9,7 @@ import { type NodeProcess, patientCluster } from '../support/node/node-process.t
 import { findProgram } from '../support/programs/program.ts'
 import { lastLines, runningNodes } from '../support/wait.ts'
 import type { BenchOptions } from './bench.ts'
-import { setStage, temporaryDirectory } from './everyday/stage.ts'
+import { setUpStage, temporaryDirectory } from './everyday/stage.ts'
 import { trafficOf, traffics } from './everyday/traffic.ts'
 import { addRoutes, databaseFor, logOf, startNode } from './everyday/troop.ts'
 import { cpuUsOf, measureWork, sumOf, type Work } from './everyday/turns.ts'
@@ -26,14 +26,16 @@ interface Plan {
   readonly periodMs: number
   /** Ten rounds bring all callers into the caches. */
   readonly warmUpRounds: number
-  /** Of each kind, for each loaded node in a round. */
+  /** The number of requests of each kind, for each loaded node in a round. */
   readonly requests: number
-  /** From the end of a fault to the next one. */
+  /** The time from the end of a fault to the next fault. */
   readonly calmMs: number
-  /** The first node and the load together use this share of one core, unless that takes a longer rest. */
+  /**
+   * The first node and the load together use this share of one core, unless that would need too long a pause.
+   */
   readonly coreShare: number
   readonly restMsMax: number
-  /** Each period ends with this idle time, after which the memory at rest is read. */
+  /** Each period ends with this idle time, after which the idle memory is read. */
   readonly idleMs?: number
 }
 
@@ -64,7 +66,7 @@ const toyPlan: Plan = {
 
 const memoryBytes = 512 * 2 ** 20
 const warmUpRequests = 1000
-/** By then every time limit of a node has passed, so a request that is still open hangs. */
+/** By then every time limit of a node has passed, so a request that is still open has hung. */
 const roundMsMax = 180_000
 /** A reload discards Lua's state, and with it any leak in there, so the second node gets none. */
 const roundsPerReload = 4
@@ -97,7 +99,7 @@ export async function bench({ toy, report, ...options }: BenchOptions): Promise<
 function planOf({ quick, long, minutes = long ? 60 : quick ? 2 : 20 }: Omit<BenchOptions, 'toy'>): Plan {
   const periods = 10
   const periodMs = (minutes * 60_000) / periods
-  // After a longer rest, a node would collect its garbage as an idle one does.
+  // After a longer pause, a node would collect its garbage as an idle one does.
   const plan = { periods, periodMs, warmUpRounds: 10, requests: 100, calmMs: 20_000, restMsMax: 8000 }
   // An idle node has returned its free memory after 32 s, and closes idle connections after 60 s.
   return long ? { ...plan, coreShare: 0.125, idleMs: 32_000 } : { ...plan, coreShare: 0.5 }
@@ -108,7 +110,7 @@ async function startRun(
   { toy, through }: { readonly toy: boolean; readonly through: readonly string[] },
   releases: AsyncDisposableStack,
 ): Promise<Run> {
-  const stage = await setStage(nginx, releases)
+  const stage = await setUpStage(nginx, releases)
   const database = await databaseFor(traffics, releases)
   const program = toy ? {} : { checkout: await temporaryDirectory(releases) }
   if (program.checkout) await bundleProgram(program.checkout)
@@ -158,7 +160,7 @@ async function runPlan(run: Run, plan: Plan, addRow: (row: string[]) => void): P
   }
 }
 
-/** Rests after the turn, and then takes a reading. */
+/** Pauses after a slice of load, and then takes a reading. */
 async function measureTurn(run: Run, runTurn: () => Promise<number>, plan: Plan): Promise<Work> {
   const work = await measureWork(run.measured.pid, runTurn)
   const restMs = (work.cpuMs + work.loadCpuMs) / plan.coreShare - work.wallMs
@@ -175,7 +177,10 @@ async function measureAtRest(run: Run, idleMs: number): Promise<void> {
   run.restReadings.push({ atMs: systemClock.monotonic(), budgetsMb })
 }
 
-/** The load does the same work in each period, so its CPU time tells a slower node from a slower machine. */
+/**
+ * The load does the same work in each period, so its CPU time distinguishes a slower node from a slower
+ * machine.
+ */
 function cellsOf(work: Work, readings: readonly Reading[]): string[] {
   const usages = readings.map(({ usages }) => usages[0] as Usage)
   return [
@@ -202,7 +207,7 @@ async function runFault(run: Run, fault: Fault, requestsOfKind: number): Promise
   return requests
 }
 
-/** Resolves with the number of requests of the load that the first node has answered. */
+/** Resolves with the number of requests of the load that the first node has served. */
 async function runRound(run: Run, requestsOfKind: number, hasFault: boolean): Promise<number> {
   const { loads, luaLoad, writers, tally } = run
   const startMs = systemClock.monotonic()

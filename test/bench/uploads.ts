@@ -1,5 +1,5 @@
-// Whether a node with 512 MB, one worker and its default budgets survives 9,000 uploads that stall after 63
-// kB, and serves small requests beside them. README.md in this folder describes the method.
+// Checks that a node with 512 MB, one worker and its default budgets survives 9,000 uploads that stall after
+// 63 kB, and serves small requests beside them. README.md in this folder describes the method.
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import http2 from 'node:http2'
@@ -15,7 +15,7 @@ import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
 import { nameOf } from './everyday/contenders.ts'
 import { create } from './everyday/troop.ts'
-import { type Services, sickPath, startServices } from './overload/services.ts'
+import { delayedPath, type Services, startServices } from './overload/services.ts'
 
 interface Form {
   readonly method: 'POST' | 'PUT'
@@ -37,7 +37,7 @@ const forms: Readonly<Record<string, Form>> = {
 
 const part = Buffer.alloc(63_000, ' ')
 const declaredBytes = 64_000
-const path = sickPath(0)
+const path = delayedPath(0)
 
 /** These uploads begin at once. They fill one HTTP/2 connection. */
 const batchSize = 100
@@ -78,7 +78,7 @@ async function cellsOf(form: Form, run: Run): Promise<string[]> {
   let [ended, failed] = [0, 0]
   const stall = form.protocol === 'http2' ? stallStreams : stallConnections
   for (let batch = 0; batch < run.batches && failed === 0; batch++) {
-    // A node need not read the uploads that it refuses or lets wait.
+    // A node need not read the uploads that it rejects or queues.
     await Promise.race([stall(node, form, releases, () => ended++), systemClock.sleep(2000)])
     failed += await countFailures(node)
   }

@@ -1,4 +1,4 @@
-// What many upstreams take: memory, and the main thread's time and traffic for probes.
+// Measures what many upstreams cost: memory, and the main thread's CPU time and traffic for health checks.
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { systemClock } from '../../src/base/clock.ts'
@@ -25,13 +25,13 @@ export async function bench({ toy }: BenchOptions): Promise<string> {
     const config = JSON.stringify(configurationOf(upstreams, server.port, interval))
     const { status, text } = await node.askGateway('POST', '/config', { config })
     if (status !== 201) throw new Error(`POST /config: ${status} ${text.slice(0, 1000)}`)
-    // A new process has no garbage of the change.
+    // A new process has no garbage from the configuration change.
     node.signal('SIGTERM')
     await node.ended()
     await node.launch()
   }
   const measure = async (name: string) => {
-    // By then the probes have begun, and quiet threads have collected the garbage of their start.
+    // By then the probes have begun, and idle threads have collected the garbage of their start.
     await systemClock.sleep(toy ? 0 : 2.5 * quietMs)
     const [before, began] = [await usageOf(node.pid), systemClock.monotonic()]
     const { probes, bytes } = server

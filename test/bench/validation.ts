@@ -60,7 +60,7 @@ export async function bench({ toy, quick, report }: BenchOptions): Promise<strin
     rounds.push(costs)
     report?.(routes.map((route, index) => `${route}: ${costs[index]?.toFixed(0)} µs`).join(', '))
   }
-  // The first round warms the compiler up.
+  // The first round warms up the JIT compiler.
   const warm = rounds.slice(1)
   const rows = routes.map((route, index) => [
     route,

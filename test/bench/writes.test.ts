@@ -4,7 +4,7 @@ import { loadOf } from './writes/loads.ts'
 import { parseCalls } from './writes/system-calls.ts'
 import { tablesOf } from './writes/tables.ts'
 
-describe('counts of writes', () => {
+describe('system call counts of the write benchmark', () => {
   const [one, other] = [40001, 40002].map((port) => `7<TCP:[127.0.0.1:${port}->127.0.0.1:5432]>`)
   const ready = String.raw`\x5a\x00\x00\x00\x05\x49`
   const notification = String.raw`\x41\x00\x00\x00\x0b\x00\x00\x00\x41\x41\x00\x00`
@@ -19,16 +19,16 @@ describe('counts of writes', () => {
     ].join('\n'),
   )
 
-  it('takes statements that travel together for one round trip', () => {
+  it('counts pipelined SQL statements as one round trip', () => {
     expect(roundTripsOf(calls)).to.equal(1)
   })
 
-  it('finds each notification among the messages of a read', () => {
+  it('counts each Postgres notification among the messages of one socket read', () => {
     expect(notificationsOf(calls)).to.equal(3)
   })
 })
 
-describe('results of writes', () => {
+describe('result tables of the write benchmark', () => {
   const resultOf = (name: string, seconds: number[]) => ({
     name,
     turns: seconds.map((s) => ({ writes: 2000, wallMs: 1000 * s, cpuMs: [8000, 4000, 2000, 1000] })),
@@ -38,13 +38,13 @@ describe('results of writes', () => {
       { load: loadOf('deck'), results: [resultOf('Troop in old', [20, 40]), resultOf('Troop', [10, 10])] },
     ])
 
-  it('divides the rates round by round, and the CPU time by the writes', () => {
+  it('compares the rates round by round, and divides the CPU time by the number of writes', () => {
     expect(print())
       .to.include('| Troop in old | 75 (50 to 100) | 3.00 (2.00 to 4.00) | 2000 entities in 30.0 s |')
       .and.include('| Troop | 4.00 | 2.00 | 1.00 | 0.50 |')
   })
 
-  it('says so if nothing could be counted', () => {
+  it('reports that system calls could not be counted', () => {
     expect(print()).to.include('Nothing was counted')
   })
 })

@@ -1,5 +1,5 @@
-// How many writes three nodes take a second, beside other checkouts and Kong, and what each write costs.
-// README.md in this folder describes the method and the options.
+// Measures how many writes per second three nodes handle, compared with other checkouts and Kong, and what
+// each write costs. README.md in this folder describes the method and the options.
 import { availableParallelism, loadavg } from 'node:os'
 import { resolve } from 'node:path'
 import { findProgram } from '../support/programs/program.ts'

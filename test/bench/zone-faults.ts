@@ -33,9 +33,9 @@ const scenarios: readonly Scenario[] = [
 ]
 
 const healthyMs = { near: 10, far: 30 }
-/** Moments since the start. The table judges the requests between `settled` and `recovery`. */
+/** Times since the start. The table evaluates the requests between `settled` and `recovery`. */
 const fullSchedule = { fault: 15_000, settled: 20_000, recovery: 40_000, end: 100_000, intervalMs: 10 }
-/** A cold node on a busy machine would let a burst time out, and take a healthy zone for a failing one. */
+/** A cold node on a busy machine would let a burst time out, and mistake a healthy zone for a failing one. */
 const toySchedule = { fault: 100, settled: 200, recovery: 400, end: 500, intervalMs: 100 }
 type Schedule = typeof fullSchedule
 

@@ -13,7 +13,7 @@ const pools = [
   { name: 'near', title: 'With the tag', tags: ['prefer-same-zone'] },
 ]
 
-/** The pools take turns at this interval, whether earlier requests have ended or not. */
+/** The pools alternate at this interval, whether earlier requests have ended or not. */
 const intervalMs = 4
 
 interface Timing {

@@ -31,7 +31,7 @@ describe('acme with pebble', function () {
   let group: NodeGroup
   let nodes: readonly NodeProcess[]
   let pebble: Pebble
-  /** Needs an external binding, and issues certificates for six days. */
+  /** Needs an external account binding, and issues certificates for six days. */
   let other: Pebble
   let proxy: ForwardProxy
   /** The responses of all nodes to each request of an issuer. */
@@ -62,7 +62,7 @@ describe('acme with pebble', function () {
   })
   after(() => resources.release())
 
-  /** Stands for port 80 of all names. It asks every node, and passes the last response on. */
+  /** Acts as port 80 of all names. It sends each request to every node, and returns the last response. */
   async function startBalancer(): Promise<Upstream> {
     const balancer = resources.use('balancer', await new Upstream().start())
     balancer.answer = async ({ url = '', headers }, response) => {
@@ -125,7 +125,7 @@ describe('acme with pebble', function () {
   const problem = (pattern: RegExp) =>
     poll(async () => (await problems()).find(({ reason }) => pattern.test(reason)))
 
-  it("orders once for three nodes by the manual's example, and each answers the challenge without any route", async () => {
+  it("orders one certificate for three nodes with the manual's example, and each node serves the challenge without a route", async () => {
     const page = await readFile(join(root, 'docs/reference/plugins/acme.md'), 'utf8')
     const example = /```yaml\n([^`]*)api_uri: .*\n```/.exec(page)?.[1]
     // The default key of 4096 bits can take many seconds.
@@ -141,7 +141,7 @@ describe('acme with pebble', function () {
     expect(body.data).to.include({ host: 'shop.example.com', valid: true, pubkey_type: 'rsaEncryption' })
   })
 
-  it('keeps its certificates out of exports and through a pruning apply', async () => {
+  it('keeps its certificates out of exports and does not delete them in an apply with pruning', async () => {
     await configure({ domains: ['shop.example.com'] })
     expect((await admin('GET', '/snis/shop.example.com')).body.tags).to.deep.equal(['managed-by-acme'])
     expect((await admin('GET', '/config')).text)
@@ -149,7 +149,7 @@ describe('acme with pebble', function () {
       .and.not.include('CERTIFICATE')
   })
 
-  it("renews on the issuer's advice in the same row, past key-auth, and no handshake fails meanwhile", async () => {
+  it('renews a certificate in place when the issuer advises it, bypassing key-auth, and no handshake fails meanwhile', async () => {
     const ca = await pebble.root(0)
     const old = await served('shop.example.com', ca)
     const { certificate: row } = (await admin('GET', '/snis/shop.example.com')).body
@@ -163,7 +163,7 @@ describe('acme with pebble', function () {
     expect((await admin('GET', '/snis/shop.example.com')).body.certificate).to.deep.equal(row)
   })
 
-  it('orders for the hosts of routes that a wildcard covers, unless they have a certificate', async () => {
+  it('orders certificates for route hosts that a wildcard covers, unless they have a certificate', async () => {
     const certificates = [{ cert: certificate, key: certificateKey, snis: [{ name: 'own.apps.test' }] }]
     const ca = await pebble.root(1)
     const preferred_chain = new X509Certificate(ca).subject.replace('CN=', '')
@@ -189,7 +189,7 @@ describe('acme with pebble', function () {
     await poll(async () => (await problems()).length === 0)
   })
 
-  it('says what another issuer misses, and then replaces the certificates, with an account key of the operator', async () => {
+  it("reports what a new issuer requires, and then replaces the certificates with the operator's account key", async () => {
     const config = { domains: ['shop.example.com'], api_uri: other.directory }
     await configure({ ...config, tos_accepted: false })
     await problem(/set tos_accepted to true/)
@@ -250,7 +250,7 @@ describe('acme with pebble', function () {
     return key
   }
 
-  it('keeps the account that 0.3.0 has stored, and sends it a new address', async () => {
+  it('keeps the account that 0.3.0 has stored, and sends it a new email address', async () => {
     const key = await storeAsReleased()
     // With this HMAC key, no account could be created.
     expect(
@@ -259,7 +259,7 @@ describe('acme with pebble', function () {
     expect((await signedIn(key)).account.contacts).to.deep.equal(['mailto:new@example.com'])
   })
 
-  it('takes a new account for another binding, and keeps it without credentials or with a refused address', async () => {
+  it('creates a new account for a different external account binding, and keeps it without credentials or with a rejected email address', async () => {
     const first = await orderWith({ eab_kid: 'kid-1' })
     const second = await orderWith({ eab_kid: 'kid-2' })
     expect((await signedIn(second)).account.bindingKid).to.equal('kid-2')
@@ -267,7 +267,7 @@ describe('acme with pebble', function () {
     expect(await orderWith({ eab_kid: 'kid-1' })).to.equal(first)
   })
 
-  it('notices a binding that has changed since 0.3.0 has stored the account', async () => {
+  it('detects an external account binding that has changed since 0.3.0 has stored the account', async () => {
     await storeAsReleased()
     expect((await signedIn(await orderWith({ eab_kid: 'kid-2' }))).account.bindingKid).to.equal('kid-2')
   })
@@ -291,7 +291,7 @@ describe('acme with pebble', function () {
       )
       ordering.signal('SIGKILL')
       await ordering.ended()
-      // This spares the test the 20 seconds of the dead node's hold.
+      // This saves waiting 20 seconds for the dead node's lease to expire.
       await group.database.query('update gateway_acme_orders set due_at = 0 where holder = $1', [
         order?.holder,
       ])
@@ -312,7 +312,7 @@ describe('acme with pebble', function () {
     expect(pebble.orders).to.equal(before + 1)
   })
 
-  it('goes on from the stored configuration on a node that starts again, alone', async () => {
+  it('continues from the stored configuration on a node that restarts alone', async () => {
     for (const node of nodes) node.signal('SIGTERM')
     await Promise.all(nodes.map((node) => node.ended()))
     // The killed node is the one to start. It has never left, so another node would wait for it.
@@ -325,8 +325,8 @@ describe('acme with pebble', function () {
   })
 })
 
-/** Asks less often than `until`, since a question costs the nodes a handshake or a request. */
-async function poll<T>(ask: () => T | Promise<T>): Promise<NonNullable<T>> {
-  const options = { claim: String(ask), pause: () => systemClock.sleep(400) }
-  return (await retryUntil(ask, Boolean, options)) as NonNullable<T>
+/** Polls less often than `until`, since each check costs the nodes a handshake or a request. */
+async function poll<T>(check: () => T | Promise<T>): Promise<NonNullable<T>> {
+  const options = { claim: String(check), pause: () => systemClock.sleep(400) }
+  return (await retryUntil(check, Boolean, options)) as NonNullable<T>
 }

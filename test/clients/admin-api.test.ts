@@ -81,7 +81,7 @@ describe('Admin API for services and routes, over HTTPS', () => {
   })
   after(() => group?.remove())
 
-  it('takes forms of curl, whose route serves HTTP/2 at once', async function () {
+  it('accepts form posts from curl, and the new route serves HTTP/2 immediately', async function () {
     requireProgram(this, 'curl')
     const admin = `https://127.0.0.1:${node.gatewayAdminTlsPort}`
     const post = async (path: string, ...fields: string[]) => {

@@ -1,4 +1,4 @@
-// Three real nodes hold one budget of tokens, in Postgres and in Redis.
+// Three real nodes share one token budget, in Postgres and in Redis.
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
@@ -44,13 +44,13 @@ describe('ai-budget on three nodes', () => {
   }
 
   for (const policy of ['cluster', 'redis'])
-    it(`gives tokens back without waiting for sync_rate, with policy ${policy}`, async () => {
+    it(`releases unused reserved tokens without waiting for sync_rate, with policy ${policy}`, async () => {
       const post = await addBudget(`ahead-${policy}`, { policy, sync_rate: 600 })
       const replies = [await post(1), await post(1), await post(1, 2)]
       expect(replies.map(({ status }) => status)).deep.equal([200, 200, 429])
     })
 
-  it('holds the budget on each node while the store is away, and settles afterwards', async () => {
+  it('enforces the budget on each node while the store is unreachable, and writes the usage afterwards', async () => {
     const link = resources.adopt(await TcpProxy.to('127.0.0.1', Number(redis.port)), (made) => made.stop())
     const store = { policy: 'redis', redis: { ...redis, port: link.port, timeout: 500 } }
     const post = await addBudget('tolerant', store)
@@ -69,7 +69,7 @@ describe('ai-budget on three nodes', () => {
     ['redis', 1],
     ['local', 3],
   ] as const)
-    it(`lets only those of 200 simultaneous requests pass that fit, with policy ${policy}`, async () => {
+    it(`admits only as many of 200 simultaneous requests as fit the budget, with policy ${policy}`, async () => {
       await nodeAt(0).askGateway('POST', '/services/model/routes', { name: policy, paths: [`/${policy}`] })
       // With the prompt's estimate of 16, each request reserves 100 tokens. It uses 104.
       // With `fault_tolerant`, each node would decide alone if Postgres took two seconds on a busy machine.

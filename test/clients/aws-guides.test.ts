@@ -58,7 +58,7 @@ describe('the guides that use the AWS CLI', () => {
   })
   after(() => resources.disposeAsync())
 
-  it('gives the output of cloud-secrets.md, and keeps the secret if a download fails', async () => {
+  it('produces the output shown in cloud-secrets.md, and keeps the secret if a download fails', async () => {
     await reader.follow('cloud-secrets.md')
     await reader.run(`aws secretsmanager delete-secret --secret-id troop/billing
       if sh sync-secrets.sh; then exit 1; fi`)

@@ -1,4 +1,4 @@
-// What a page does that came through the gateway, in a real browser.
+// Tests the requests of a web page that was loaded through the gateway, in a real browser.
 import { createHash } from 'node:crypto'
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -11,7 +11,7 @@ import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
 import { eventually } from '../support/wait.ts'
 
-// What a page has; functions that are given to `browser.run` may use it.
+// The globals of the page, which functions passed to `browser.run` may use.
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
 declare const document: any, location: any, DataTransfer: any
 
@@ -162,8 +162,8 @@ describe('browser as client', () => {
           await new Promise<void>((resolve) => {
             source.addEventListener('message', ({ data }) => {
               heard.push(data)
-              // Broken before anything was heard, it would be answered 502, after which no browser comes
-              // again.
+              // If the stream broke before the first event, the response would be 502, after which browsers
+              // do not reconnect.
               if (heard.length === 1) void fetch('/break')
               else resolve()
             })
@@ -196,7 +196,7 @@ describe('browser as client', () => {
         expect(start).include('name="file"; filename="a file.bin"')
       })
 
-      it('needs an API key in the query string', async () => {
+      it('authenticates with an API key in the query string', async () => {
         gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: true })
         gateway.addKey(gateway.addConsumer('anna'), 'abc')
         const told = await browser.run(async () => {

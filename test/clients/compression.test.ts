@@ -92,14 +92,14 @@ describe('compression with real clients @slow', () => {
     }
   })
 
-  it('meets the conditions of nginx with the ETag of a compressed body', async () => {
+  it('supports conditional requests to nginx with the ETag of a compressed body', async () => {
     const etag = (await node.call('/gzip/small')).headers.get('etag') as string
     expect(etag).match(/~gzip"$/)
     expect((await node.call('/gzip/small', { headers: { 'If-None-Match': etag } })).status).equal(304)
     expect((await node.call('/gzip/small', { headers: { 'If-Match': etag } })).status).equal(200)
   })
 
-  it("follows Kong's variables on a route without the plugin", async () => {
+  it("compresses according to Kong's environment variables on a route without the plugin", async () => {
     const isGzip = async (...options: string[]) =>
       /content-encoding: gzip/i.test(await curl('-i', '--compressed', ...options, `${node.proxy}/node/small`))
     expect(await isGzip()).equal(true)
@@ -108,7 +108,7 @@ describe('compression with real clients @slow', () => {
     expect(await isGzip('-H', 'Via: 1.1 cdn', '-H', 'Authorization: a')).equal(true)
   })
 
-  it('shows in an explanation', async () => {
+  it('appears in the output of explain', async () => {
     const { text } = await node.askGateway('POST', '/explain', { url: `${node.proxy}/br/small` })
     expect(text).include('offers br for responses')
   })
@@ -136,7 +136,7 @@ describe('compression with real clients @slow', () => {
     }
   })
 
-  it('gives way to a custom plugin of its name', async () => {
+  it('is replaced by a custom plugin with the same name', async () => {
     const path = join(node.dir, 'compression.mjs')
     await writeFile(path, ownPlugin)
     await node.configure({ custom_plugins: [path] })

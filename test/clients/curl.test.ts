@@ -101,7 +101,7 @@ forEachParserPath('curl', (lane) => {
         ])
       })
 
-      it('receives a refusal that comes before the end of its upload', async () => {
+      it('receives a rejection that is sent before the end of its upload', async () => {
         upstream.answer = (_request, response) => void response.writeHead(413).end('too large')
         const upload = ['--upload-file', join(dir, 'upload'), '--write-out', ' %{http_code}']
         expect(await ask(...upload, url())).equal('too large 413')

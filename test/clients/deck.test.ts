@@ -1,4 +1,5 @@
-// decK against a cluster: Debian's version, which writes format 1.1, and the engine of today's.
+// decK against a cluster: Debian's version, which writes format 1.1, and the sync engine of the current
+// version.
 
 import { createHash, X509Certificate } from 'node:crypto'
 import { readFile, writeFile } from 'node:fs/promises'
@@ -32,7 +33,7 @@ describe('decK', () => {
   })
   after(() => group?.remove())
 
-  /** Each entity and plugin that there is. */
+  /** Covers every kind of entity and every plugin. */
   const shop = (format: string): JsonObject => ({
     _format_version: format,
     services: [
@@ -108,7 +109,7 @@ describe('decK', () => {
       },
     ],
   })
-  /** What Debian's version does not know. */
+  /** The parts that Debian's version does not support. */
   const later = {
     ca_certificates: [
       {
@@ -130,7 +131,7 @@ describe('decK', () => {
     return (await Promise.all(calls)).map(({ status }) => status)
   }
 
-  describe('of Debian, 1.4', () => {
+  describe('version 1.4 from Debian', () => {
     let program: string
     let file: string
 
@@ -148,7 +149,7 @@ describe('decK', () => {
       const dump = join(first.dir, 'dump.yaml')
       await writeFile(dump, await deck('dump', '--output-file', '-'))
       const diff = await deck('diff', '--state', dump)
-      // It does not know that this gateway takes the hashes of passwords back.
+      // This version does not know that the gateway accepts password hashes as input.
       expect(diff.replace(/^Warning: import\/export of basic-auth.*\n/, '')).equal(summary(0, 0, 0))
       return dump
     }
@@ -170,7 +171,7 @@ describe('decK', () => {
       expect(await isPassword('sesame', password)).equal(true)
     })
 
-    it('changes and deletes what a file changes and leaves out', async () => {
+    it('updates the entities that a file changes, and deletes those that it omits', async () => {
       const { plugins, certificates, ...rest } = shop('1.1')
       await writeFile(
         file,
@@ -186,7 +187,7 @@ describe('decK', () => {
       expect(await deck('ping', '--kong-addr', url, '--tls-skip-verify')).match(/Kong version: +3\.9/)
     })
 
-    // The others of format 1.1 need further plugins, or are refused by decK itself.
+    // The other files of format 1.1 need further plugins, or are rejected by decK itself.
     for (const name of ['11-dollar-variable-as-host.yaml', '11-json-four-spaces.json']) {
       it(`syncs ${name}`, async function () {
         const text = await readFile(requireShared(this, join(samples, name)), 'utf8')
@@ -197,7 +198,7 @@ describe('decK', () => {
     }
   })
 
-  describe('of today, by its engine', () => {
+  describe('current version, through its sync engine', () => {
     let deck: DeckEngine
 
     before(async function () {
@@ -277,7 +278,7 @@ describe('decK', () => {
       const [{ key }] = (await adminClientOf(node, token)('GET /key-auths')).body.data
       const refusal = await adminClientOf(node, emergencyToken)('POST /consumers/ann/key-auth', { key })
       expect(refusal.text).to.include('mask for a hidden secret')
-      // 0.5.0 knows only the plain mask, but refuses each key that contains this.
+      // 0.5.0 knows only the plain mask, but rejects each key that contains this.
       expect(key).to.include('{vault://')
     })
 
@@ -354,7 +355,7 @@ describe('decK', () => {
       expect(await isPassword('sesame', password)).equal(true)
     })
 
-    it('has a sync undone as a whole, and not a route of it without its guard', async () => {
+    it('produces a sync that can be undone as a whole, but no undo leaves a route without its security plugin', async () => {
       const line = await CommandLine.on(group.database)
       const undo = (...words: readonly string[]) =>
         line.troop('undo', ...words, '--yes', '--admin', first.gatewayAdmin)
@@ -468,7 +469,7 @@ describe('decK', () => {
       })
     })
 
-    it('finds no difference to entities that got their defaults from the Admin API', async () => {
+    it('finds no difference from entities that got their defaults from the Admin API', async () => {
       const service = { name: 'shop', url: group.upstream.url }
       const route = { name: 'goods', paths: ['/goods'] }
       const plugins = [
@@ -497,7 +498,7 @@ describe('decK', () => {
       expect(await syncedSecret()).equal(secret)
     })
 
-    it('replaces entities whose names return under other ids', async () => {
+    it('replaces entities whose names reappear with different ids', async () => {
       const id = (n: number) => `00000000-0000-4000-8000-00000000000${n}`
       const file = (n: number) => ({
         services: [
@@ -531,13 +532,13 @@ describe('decK', () => {
     for (const name of names) {
       it(`syncs ${name}`, async function () {
         const file = await readFile(requireShared(this, join(samples, name)), 'utf8')
-        // One file is meant for envsubst, and a placeholder is refused as a key.
+        // One file is meant for envsubst, and a placeholder is rejected as a key.
         await expectSynced(file.replace(/\$\{DECK_TEA_KEY\}/, 'tea'))
       })
     }
 
     describe('with long lists', () => {
-      // These tests come last and ask one node. The other one would apply thousands of writes for nothing.
+      // These tests come last and use one node. The other one would apply thousands of writes for nothing.
       before(async () => {
         second.signal('SIGTERM')
         await second.ended()

@@ -21,7 +21,7 @@ describe('dnsmasq', () => {
     const program = requireProgram(this, 'dnsmasq')
     dir = await mkdtemp(join(tmpdir(), 'troop-dnsmasq-'))
     upstream = await new Upstream().start()
-    // Without servers of its own it refuses all other names.
+    // Without upstream servers, it refuses all other names.
     const records = [
       '--address=/api.example.test/127.0.0.1',
       '--address=/svc.ns.test/127.0.0.1',
@@ -51,7 +51,7 @@ describe('dnsmasq', () => {
     if (dir) await rm(dir, { recursive: true })
   })
 
-  it('resolves short names, and complete names that it refuses in a search domain', async () => {
+  it('resolves short names, and fully qualified names for which it refuses the search domain variant', async () => {
     for (const [host, status] of [
       ['svc', 200],
       ['api.example.test', 200],

@@ -1,4 +1,4 @@
-// A node without a copy starts on a database that was emptied under a running node.
+// A node without a local copy starts on a database that was emptied under a running node.
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { expectCorrectStatuses, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
@@ -7,7 +7,7 @@ import { PgBouncer } from '../support/programs/pgbouncer.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { eventually, until } from '../support/wait.ts'
 
-describe('a new node beside the nodes of another cluster, behind PgBouncer', () => {
+describe("a new node on an emptied database that another cluster's nodes still use, behind PgBouncer", () => {
   let cluster: KeyedCluster
   let pooler: PgBouncer
   let old: NodeProcess
@@ -53,7 +53,7 @@ describe('a new node beside the nodes of another cluster, behind PgBouncer', () 
     await until(async () => (await cluster.sql('select name from datastore_notes')) === '')
   }
 
-  it('is healthy, not ready and closed to writes from its first moment, until a copy is imported', async () => {
+  it('is healthy but not ready, and rejects writes, from its start until a local copy is imported', async () => {
     await cluster.loseDatabase()
     await added.launch()
     expect([await readinessOf(added), await readinessOf(old)]).to.deep.equal([503, 200])
@@ -77,7 +77,7 @@ describe('a new node beside the nodes of another cluster, behind PgBouncer', () 
     await expectRecovery()
   })
 
-  it('ceases to be ready when an old node comes late, until a dump is restored', async () => {
+  it('stops being ready when an old node reconnects late, until a dump is restored', async () => {
     const dump = join(old.dir, 'dump')
     await cluster.client('pg_dump', '-F', 'custom', '-f', dump, 'gateway')
     await cluster.kill(old)
@@ -99,7 +99,7 @@ describe('a new node beside the nodes of another cluster, behind PgBouncer', () 
     await expectRecovery()
   })
 
-  it('takes writes as soon as a person has agreed', async () => {
+  it('accepts writes as soon as an operator has confirmed the empty database', async () => {
     await cluster.loseDatabase()
     await added.launch()
     expect(await cluster.write(added)).to.equal('503 nowhere')

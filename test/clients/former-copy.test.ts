@@ -14,7 +14,7 @@ import { eventually } from '../support/wait.ts'
 
 const keys = 'gateway_keyauth_credentials'
 
-describe('the former local copy', () => {
+describe('the previous local copy after a restart', () => {
   let cluster: KeyedCluster
   let node: NodeProcess
   const statusOf = async (apikey: string) => (await node.call('/shop', { headers: { apikey } })).status
@@ -54,7 +54,7 @@ describe('the former local copy', () => {
     await eventually(async () => expect(await problems()).to.include('has lost changes'))
   }
 
-  it('answers for a damaged table after each restart, without the key that was revoked meanwhile', async () => {
+  it('serves lookups for a damaged table after each restart, without the key that was revoked meanwhile', async () => {
     const file = await cluster.sql(
       `select current_setting('data_directory') || '/' || pg_relation_filepath('${keys}')`,
     )
@@ -65,7 +65,7 @@ describe('the former local copy', () => {
     })
     expectCorrectStatuses(await cluster.visit(node))
     expect(await statusOf('key-398')).to.equal(401)
-    // Without its receipt, the node begins a new copy.
+    // Without its receipt (the on-disk record of acknowledged changes), the node begins a new copy.
     await restart(() => rm(join(node.dir, 'work', 'copy', 'receipt')))
     expectCorrectStatuses(await cluster.visit(node))
     expect(await statusOf('key-398')).to.equal(401)
@@ -82,7 +82,7 @@ describe('the former local copy', () => {
     expect(await readdir(join(node.dir, 'work'))).to.not.include('copy-set-aside')
   })
 
-  it('shows a revocation that a restore has undone, although the node has restarted since', async () => {
+  it('reveals a revocation that a restore has undone, although the node has restarted since', async () => {
     await restore()
     await untilReported()
     expect(await statusOf('key-398')).to.equal(200)
@@ -96,7 +96,7 @@ describe('the former local copy', () => {
     expect(revived[0]).to.include({ operation: 'delete', new: null })
   })
 
-  it('is set aside and reported if a table has lost its rows without events', async () => {
+  it('is set aside and reported if a table has lost its rows without change log events', async () => {
     await restart(() => cluster.sql(withoutEvents(keys, `delete from ${keys}`)))
     await untilReported()
     expect((await takeReport(node)).differences).to.have.length(callers)
@@ -106,7 +106,7 @@ describe('the former local copy', () => {
     expect((await cluster.troop(node, 'config', 'export', '--copy-dir', newest)).stdout).to.include('key-396')
   })
 
-  it('is missed in the report, which then calls itself incomplete', async () => {
+  it('makes the loss report state that it is incomplete if the copy is missing', async () => {
     await restart(() => Promise.all([rm(join(node.dir, 'work', 'copy', 'rows.db')), restore()]))
     await untilReported()
     expect(await problems()).to.include('this list is incomplete')

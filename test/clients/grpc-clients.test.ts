@@ -1,4 +1,4 @@
-// However a call ends, gRPC's own clients read the code that its documents give: PROTOCOL-HTTP2.md,
+// However a call ends, the official gRPC clients read the code that its documents give: PROTOCOL-HTTP2.md,
 // statuscodes.md and http-grpc-status-mapping.md in https://github.com/grpc/grpc/tree/master/doc.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -76,7 +76,7 @@ const faulty = definePlugin({
 })
 
 for (const library of grpcLibraries)
-  describe(`the code that ${library} reads`, () => {
+  describe(`the gRPC status code that ${library} reports`, () => {
     let folder: string
     let client: PeerClient
     /** All gateways run to the end, so that no channel of the client meets another gateway at its port. */
@@ -130,7 +130,7 @@ for (const library of grpcLibraries)
       }
     }
 
-    describe('if the gateway refuses', () => {
+    describe('if the gateway rejects the call', () => {
       it('is UNIMPLEMENTED without a route', async () => {
         subject.remove()
         await expectCode('UNIMPLEMENTED')
@@ -158,7 +158,7 @@ for (const library of grpcLibraries)
         await expectCode('INTERNAL')
       })
 
-      it('is RESOURCE_EXHAUSTED beyond a rate', async () => {
+      it('is RESOURCE_EXHAUSTED above a rate limit', async () => {
         await addPlugin('rate-limiting', { year: 1 })
         await expectCode('OK')
         await expectCode('RESOURCE_EXHAUSTED')
@@ -172,7 +172,7 @@ for (const library of grpcLibraries)
       it('is RESOURCE_EXHAUSTED for too large metadata', () =>
         expectCode('RESOURCE_EXHAUSTED', { metadataBytes: 20_000 }))
 
-      it('is UNAVAILABLE beyond limit-conn, whose status is 503', async () => {
+      it('is UNAVAILABLE above the limit of limit-conn, whose status is 503', async () => {
         await addPlugin('limit-conn', { conn: 1 })
         const complete = await holdCall()
         await expectCode('UNAVAILABLE')
@@ -180,7 +180,7 @@ for (const library of grpcLibraries)
       })
 
       for (const reserve of [0, 1])
-        it(`is UNAVAILABLE at a full worker with a reserve of ${reserve}`, async () => {
+        it(`is UNAVAILABLE if the worker is at capacity, with a reserve of ${reserve}`, async () => {
           await startGateway({ limits: { connectionsMax: 2 }, reserve })
           const held = [await holdCall(), await holdCall()]
           await expectCode('UNAVAILABLE')
@@ -188,9 +188,9 @@ for (const library of grpcLibraries)
         })
     })
 
-    describe('if the service answers', () => {
+    describe('if the service responds', () => {
       // github.com/traefik/traefik/issues/4181, github.com/grpc/grpc-java/issues/5176
-      it('is its status, with messages and without', async () => {
+      it("is the service's status, with and without messages", async () => {
         for (let code = 0; code <= status.UNAUTHENTICATED; code++) {
           answer = (call) =>
             call
@@ -203,7 +203,7 @@ for (const library of grpcLibraries)
         }
       })
 
-      it('follows the HTTP status of a response that is no gRPC', async () => {
+      it('follows the HTTP status of a response that is not gRPC', async () => {
         for (const [http, code] of Object.entries(httpCodes)) {
           answer = (call) => call.head([':status', http, 'content-type', 'text/html']).data('<p>', true)
           await expectCode(code, {}, `page ${http}`)
@@ -212,7 +212,7 @@ for (const library of grpcLibraries)
         }
       })
 
-      it('is its status beside any HTTP status', async () => {
+      it("is the service's grpc-status, whatever the HTTP status is", async () => {
         answer = (call) => call.end([':status', '503', 'grpc-status', '5'])
         await expectCode('NOT_FOUND')
       })
@@ -222,7 +222,7 @@ for (const library of grpcLibraries)
         await expectCode('OK')
       })
 
-      it('is UNAVAILABLE if GOAWAY refuses each attempt', async () => {
+      it('is UNAVAILABLE if GOAWAY rejects each attempt', async () => {
         answer = (call) => call.goaway(0, 0)
         await expectCode('UNAVAILABLE')
       })
@@ -259,7 +259,7 @@ for (const library of grpcLibraries)
           return expectCode(code, { onMessage: () => end(open) }, label)
         }
 
-        it('follows the code of a reset', async () => {
+        it('corresponds to the error code of a stream reset', async () => {
           for (const [errorCode, code] of Object.entries({ ...resetCodes, ...ownResetCodes[library] }))
             await expectAfter((call) => call.reset(Number(errorCode)), code, `reset ${errorCode}`)
         })

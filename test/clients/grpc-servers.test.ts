@@ -1,4 +1,4 @@
-// No caller can make gRPC's own servers close a connection that carries the calls of others.
+// No caller can make the official gRPC servers close a connection that carries the calls of others.
 import { mkdtemp, rm } from 'node:fs/promises'
 import type { ClientHttp2Session, ClientHttp2Stream, OutgoingHttpHeaders } from 'node:http2'
 import { tmpdir } from 'node:os'
@@ -109,9 +109,9 @@ for (const library of ['grpc-go', 'grpc-java'] as const)
 
       if (mode === 'usual')
         for (const [name, act] of Object.entries(misdeeds))
-          it(`keeps other calls while a caller ${name}`, () => expectNoHarmBy(() => act(caller)))
+          it(`keeps other calls running while a caller ${name}`, () => expectNoHarmBy(() => act(caller)))
       else
-        it('serves all calls with few streams on each connection, while the connections age', () =>
+        it('serves all calls with few streams on each connection, while the server closes connections at their maximum age', () =>
           expectNoHarmBy(() =>
             until(async () => {
               const codes = await Promise.all(Array.from({ length: 7 }, () => codeOf(open(caller))))

@@ -50,7 +50,7 @@ describe('grpcio as client and upstream', () => {
   }
 
   it('completes all calls while the server replaces connections', async () => {
-    // The server cuts the calls that outlast the grace, so a busy machine must not reach it.
+    // The server cuts the calls that outlast the grace period, so a busy machine must not reach it.
     await start('max_connection_age_ms=300', 'max_connection_age_grace_ms=60000')
     expect(await call(8, 3)).have.all.keys('OK')
   })
@@ -73,7 +73,7 @@ describe('grpcio behind the plugins that translate JSON', () => {
 
   for (const [name, path] of Object.entries(paths))
     for (const [coding, algorithm] of Object.entries(algorithms))
-      it(`${name} reads messages in ${coding}, and refuses an unknown name of an enum`, async function () {
+      it(`${name} reads messages in ${coding}, and rejects an unknown enum name`, async function () {
         const server = await ServerProcess.start(requirePython(this, 'grpc'), (port) => [
           join(import.meta.dirname, 'programs/grpc_server.py'),
           String(port),

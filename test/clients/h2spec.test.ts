@@ -69,7 +69,7 @@ describe('h2spec', () => {
 
   it('passes all cases over TLS', () => expectConformance(`https://127.0.0.1:${gateway.tlsPort}`, []))
 
-  it('passes them without TLS, except for the invalid preface', () =>
+  it('passes all cases without TLS, except for the invalid preface', () =>
     expectConformance(`http://127.0.0.1:${gateway.port}`, [invalidPreface]))
 })
 

@@ -1,5 +1,5 @@
-// HAProxy on either side of the gateway: in front it ends TLS, behind it refuses uploads before they have
-// come.
+// HAProxy on either side of the gateway: in front it terminates TLS, and behind it rejects uploads before
+// they are complete.
 
 import { writeFileSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -43,7 +43,7 @@ describe('HAProxy in front of the gateway', () => {
     })
   }
 
-  it('tells the upstream that clients use HTTPS', async () => {
+  it('lets the upstream see that clients use HTTPS', async () => {
     const upstream = await new Upstream().start()
     gateway = await new TestGateway({ trustedIps: ['127.0.0.1'] }).start()
     gateway.addApi({ request_path: '/', upstream_url: upstream.url })

@@ -32,7 +32,7 @@ describe('hmac-auth with a client in Go', () => {
     ['an old date', 'sesame', '5h30m', '401'],
     ['another secret', 'other', '0s', '401'],
   ] as const)
-    it(`answers ${status} to ${what} in each layout`, async () => {
+    it(`responds with ${status} to ${what} in each date format`, async () => {
       const printed = await runProgram(program, `${bench.proxyUrl}/orders?a=1`, 'bob', secret, age)
       expect(printed.trim().split('\n')).deep.equal(Array(6).fill(status))
     })

@@ -84,13 +84,13 @@ for (const scheme of ['http', 'https'])
       /** So many uploads make the gateway shrink their windows, and each is larger than its window. */
       const upload = async () => JSON.parse(await runProgram(program, url, '80', '2500000'))
 
-      it('gets each of 80 uploads back while it sends them', async () => {
+      it('receives the echo of each of 80 uploads while it is still sending them', async () => {
         // On a busy machine, the upstream could close an idle connection just as a later upload reuses it.
         upstream.answer = (request, response) => void request.pipe(response.setHeader('Connection', 'close'))
         expect(await upload()).deep.equal({ '200 echo': 80 })
       })
 
-      it('gets the refusals of 80 uploads that it has not finished', async () => {
+      it('gets the rejections of 80 uploads that it has not finished', async () => {
         upstream.answer = (_request, response) => void response.writeHead(413).end('too large')
         expect(await upload()).deep.equal({ '413 too large': 80 })
       })

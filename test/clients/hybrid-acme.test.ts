@@ -12,7 +12,7 @@ import { nextEvent, until } from '../support/wait.ts'
 const domain = 'shop.example.com'
 
 describe('acme with data planes', () => {
-  it('orders on the control plane, and a data plane answers the challenge and serves the certificate', async function () {
+  it('orders a certificate on the control plane, and a data plane answers the challenge and serves the certificate', async function () {
     const go = requireProgram(this, 'go')
     await using resources = new AsyncDisposableStack()
     const far = resources.adopt(await RemotePlanes.make(this, 1), (made) => made.remove())

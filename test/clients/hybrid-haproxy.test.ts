@@ -52,7 +52,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
   const namedBy = ({ headers }: TestResponse) => headers.get('x-troop-lagging')?.split(/, */) ?? []
 
   /**
-   * Returns the names of the data planes that accept a key. The others must refuse it, or admit an outage.
+   * Returns the names of the data planes that accept a key. The others must reject it, or report an outage.
    */
   async function accepting(key: string): Promise<string[]> {
     const found = [...dataPlanes].map(async ([name, node]) => {
@@ -63,7 +63,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
     return (await Promise.all(found)).flat()
   }
 
-  /** Returns the control plane that carries a data plane, and then the other one. */
+  /** Returns the control plane that a data plane is linked to, and then the other one. */
   async function carrierFirst({ output }: NodeProcess): Promise<[NodeProcess, NodeProcess]> {
     const { carrier } = JSON.parse(String(output.match(/^.*linked to a control plane.*/gm)?.at(-1)))
     const [one, two] = controlPlanes as [NodeProcess, NodeProcess]
@@ -72,9 +72,9 @@ describe('data planes that reach their control planes through HAProxy', () => {
     return carrier === names[0] ? [one, two] : [two, one]
   }
 
-  it('reach neither Postgres nor each other', () => far.expectSeparated())
+  it('connect neither to Postgres nor to each other', () => far.expectSeparated())
 
-  it('refuse each of 300 revoked keys unless the answer names them, while a carrier is killed', async () => {
+  it('reject each of 300 revoked keys unless the write reported them as lagging, while their control plane is killed', async () => {
     const [victim, survivor] = await carrierFirst(far.planes.dataPlanes[0] as NodeProcess)
     const answers: TestResponse[] = []
     const stale: string[] = []
@@ -91,7 +91,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
         unanswered++
         return revoke(key, survivor, true)
       }
-      // The first attempt was committed without an answer, so only the end of the test checks this key.
+      // The first attempt was committed without a response, so only the end of the test checks this key.
       if (isRepeated && answer.status === 404) return
       expect(answer.status, answer.text).to.equal(204)
       answers.push(answer)
@@ -99,7 +99,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
         if (!namedBy(answer).includes(name)) stale.push(`${key} ${name}`)
     }
 
-    // Three callers work at once, so that the kill can meet open writes.
+    // Three callers work at once, so that the kill can hit writes in progress.
     async function revokeAll(some: readonly string[]): Promise<void> {
       const queue = some.entries()
       const caller = async () => {
@@ -134,7 +134,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
     )
   })
 
-  it('are named by no write while each control plane in turn quits and returns', async () => {
+  it('are never reported as lagging while each control plane in turn quits and restarts', async () => {
     const lostLinks = () =>
       far.planes.dataPlanes.map(({ output }) => output.match(/link to the control plane lost/g)?.length)
     const lostBefore = lostLinks()
@@ -158,7 +158,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
     expect(lostLinks()).to.deep.equal(lostBefore)
   })
 
-  it('are named while they are cut off, and refuse the key once they are back', async () => {
+  it('are reported as lagging while they are cut off, and reject the revoked key once they reconnect', async () => {
     const [[name, node]] = [...dataPlanes] as [[string, NodeProcess]]
     await far.cutOff(node)
     const [, other] = await carrierFirst(node)

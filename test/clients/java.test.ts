@@ -1,4 +1,4 @@
-// Java's HttpClient, which speaks HTTP/2 where it can and insists on challenges.
+// Java's HttpClient, which speaks HTTP/2 where it can and requires a challenge in each 401 response.
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
@@ -69,7 +69,7 @@ describe("Java's HttpClient as client", () => {
     ])
   })
 
-  it('gets the refusal of a route that needs a key', async () => {
+  it('receives the rejection from a route that requires a key', async () => {
     const [start, text] = await ask(`${node.proxy}/closed`)
     expect([start, text]).deep.equal(['HTTP_1_1 401 {', '  "message":"No API key found in request",'])
   })

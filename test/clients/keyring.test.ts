@@ -1,4 +1,5 @@
-// The faults that encrypted columns have had in other programs, tried on two nodes behind PgBouncer.
+// Tests failures that other programs have had with encrypted columns, on two nodes behind PgBouncer. To seal
+// a value is to encrypt it with the keyring.
 import { expect } from 'chai'
 import pg from 'pg'
 import type { JsonObject } from '../../src/base/json.ts'
@@ -70,14 +71,14 @@ describe('a keyring behind PgBouncer', () => {
   })
   after(() => resources.disposeAsync())
 
-  it('serves texts that only begin like sealed ones, before and after an activation', async () => {
+  it('serves plain values that merely start like encrypted values, before and after the keyring is activated', async () => {
     expect(await statusOf({ apikey: '$troop$ecret' })).to.equal(200)
     await write('POST /keyring/activate', { key: first.id })
     await write('PATCH /consumers/$troop$fan', { tags: ['a'] })
     expect(await statusOf({ apikey: '$troop$ecret' })).to.equal(200)
   })
 
-  it('seals once, however often other fields are patched', async () => {
+  it('encrypts a value only once, however often other fields are patched', async () => {
     const older = adminClientOf(one, '', 'ask')
     await write(
       'POST /apis',
@@ -100,7 +101,7 @@ describe('a keyring behind PgBouncer', () => {
     expect(await logHas('a:hush')).to.equal(false)
   })
 
-  it('deletes keys with their consumer, and brings them back by an undo', async () => {
+  it('deletes keys with their consumer, and restores them with an undo', async () => {
     await write('POST /consumers', { username: 'ben' })
     await write('PUT /consumers/ben/key-auth/hush-ben', {})
     const { headers } = await ask('DELETE /consumers/ben')
@@ -110,7 +111,7 @@ describe('a keyring behind PgBouncer', () => {
     expect([await statusOf({ apikey: 'hush-ben' }), await logHas('hush-ben')]).to.deep.equal([200, false])
   })
 
-  it('keeps tokens valid and keys unique across two activations at once', async () => {
+  it('keeps tokens valid and keys unique across two concurrent activations', async () => {
     const client = { client_id: 'app', client_secret: 'hush-client' }
     await write('POST /consumers/mira/oauth2', { name: 'app', ...client })
     const grant = async (fields: Record<string, string>) => {
@@ -135,12 +136,12 @@ describe('a keyring behind PgBouncer', () => {
     expect([duplicate.status, duplicate.text.includes('$troop$')]).to.deep.equal([409, false])
   })
 
-  it('refuses a key that is too long once it is sealed', async () => {
+  it('rejects a credential key that is too long once it is encrypted', async () => {
     const { status, text } = await ask('POST /consumers/mira/key-auth', { key: 'x'.repeat(2100) })
     expect([status, text.includes('longer than the datastore can index')]).to.deep.equal([400, true])
   })
 
-  it('changes nothing if the activation is ended after it has rewritten all rows', async () => {
+  it('changes nothing if the activation is terminated after it has rewritten all rows', async () => {
     const holder = resources.adopt(new pg.Client({ ...group.database }), (made) => made.end())
     await holder.connect()
     await holder.query(`begin; select pg_advisory_xact_lock(hashtextextended('troop:public', 0))`)

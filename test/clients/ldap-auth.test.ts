@@ -56,7 +56,7 @@ describe('ldap-auth', () => {
   const send = (headers: Readonly<Record<string, string>>, host = 'test', method = 'GET') =>
     ask(gateway.port, '/', { method, headers: ['Host', host, ...Object.entries(headers).flat()] })
   let marks = 0
-  /** What the directory was asked by now, in order. */
+  /** The operations that the directory has received so far, in order. */
   const heard = async () => {
     const name = `mark-${++marks}`
     const config = { ...defaults, ...place() }
@@ -181,7 +181,7 @@ describe('ldap-auth', () => {
     ])
   })
 
-  it('refuses an empty password without a bind, which would succeed anonymously', async () => {
+  it('rejects an empty password without a bind, which would succeed anonymously', async () => {
     const before = (await heard()).length
     expect(told(await send({ authorization: ldap('einstein', '') }))).deep.equal(refused)
     expect((await send({ authorization: ldap('open', ' ') })).status).equal(200)
@@ -191,7 +191,7 @@ describe('ldap-auth', () => {
   describe('password cache', () => {
     const authorization = ldap('einstein', 'password')
 
-    /** How often the directory is asked while `work` runs. */
+    /** How often the directory is queried while `work` runs. */
     const binds = async (work: () => Promise<void>) => {
       const before = (await heard()).length
       await work()
@@ -221,7 +221,7 @@ describe('ldap-auth', () => {
       expect(await binds(() => passes(1))).equal(1)
     })
 
-    it('caches no refused password', async () => {
+    it('does not cache a rejected password', async () => {
       const wrong = ldap('einstein', 'wrong')
       const work = async () => {
         for (let i = 0; i < 3; i++) expect((await send({ authorization: wrong })).status).equal(403)
@@ -238,7 +238,7 @@ describe('ldap-auth', () => {
     })
   })
 
-  it('reuses connections, also after a refused password, and closes them after keepalive', async () => {
+  it('reuses connections, also after a rejected password, and closes them after keepalive', async () => {
     configure({ cache_ttl: 0 })
     await heard()
     const before = slapd.connections
@@ -251,7 +251,7 @@ describe('ldap-auth', () => {
     await send({ authorization: ldap('einstein', 'password') })
     await heard()
     expect(slapd.connections).equal(before + 1)
-    // All but the one that is kept.
+    // All connections except the one that stays open.
     await slapd.closed(before)
   })
 
@@ -263,7 +263,7 @@ describe('ldap-auth', () => {
       expect(answered.headers['retry-after']).equal('1')
     }
 
-    it('responds with an error while the directory is unreachable, and asks it again with the next request', async () => {
+    it('responds with an error while the directory is unreachable, and tries it again with the next request', async () => {
       configure({ ldap_port: 1 })
       await expectUnknown()
       expect(gateway.lines.map(({ fields }) => (fields.error as { code?: string })?.code)).include(
@@ -314,7 +314,7 @@ describe('ldap-auth', () => {
       }
     })
 
-    it('refuses an untrusted certificate of the directory with verify_ldap_host', async () => {
+    it('rejects an untrusted certificate of the directory with verify_ldap_host', async () => {
       configure({ start_tls: true, verify_ldap_host: true, ldap_host: 'localhost' })
       expect(told(await send({ authorization }))).deep.equal(unknown)
     })
@@ -336,7 +336,7 @@ describe('ldap-auth', () => {
     expect((await ask('password')).status).equal(403)
   })
 
-  it('leaves a header that the directory refuses to basic-auth, also with hide_credentials', async () => {
+  it('lets basic-auth check a header that the directory rejects, also with hide_credentials', async () => {
     gateway.catalog.remove('apis', () => true)
     const setup = new ModelSetup(route, gateway, upstream)
     const either = { anonymous: 'nobody', hide_credentials: true }
@@ -368,7 +368,7 @@ describe('ldap-auth', () => {
       expect(await passed({ authorization: 'Bearer abc' })).equal('Bearer abc')
     })
 
-  it('responds with 503 on a route while the directory does not answer', async () => {
+  it('responds with 503 on a route while the directory does not respond', async () => {
     gateway.catalog.remove('apis', () => true)
     await new ModelSetup(route, gateway, upstream).add('ldap-auth', { ...place(), timeout: 50 })
     slapd.pause()
@@ -384,7 +384,7 @@ describe('ldap-auth', () => {
     expect((await send({ authorization: value.replace('basic', 'ldap') })).status).equal(403)
   })
 
-  it('sets no consumer, so that acl refuses the request', async () => {
+  it('sets no consumer, so that acl rejects the request', async () => {
     gateway.addPlugin(api, 'acl', { whitelist: ['staff'] })
     expect((await send({ authorization: ldap('einstein', 'password') })).status).equal(403)
   })

@@ -86,14 +86,14 @@ describe('real SDKs and llama.cpp, with the file of the guide', function () {
       await expectSpent(answers.reduce((sum, { tokens }) => sum + tokens, 0))
     })
 
-  it('counts a stream whose client does not ask for the usage', async () => {
+  it('counts a stream whose client does not request usage data', async () => {
     const [{ text, tokens } = expect.fail()] = await ask('chat stream with usage', 1)
     expect(text).include('Paris')
     expect(await ask('chat stream', 1)).deep.equal([{ text, tokens: null }])
     await expectSpent(2 * tokens)
   })
 
-  it('charges nothing for the list of models, counting and refusals, whose reasons the SDK shows', async () => {
+  it('charges nothing for listing models, counting tokens and rejected requests, and the SDK shows the rejection reasons', async () => {
     for (const kind of ['models', 'count_tokens']) expect(await ask(kind, 1)).length(1)
     expect((await ask('too long', 1))[0]?.text).include('insufficient_quota: Token budget exceeded: ')
     expect((await ask('wrong key', 1))[0]?.text).include('Unauthorized')

@@ -1,5 +1,4 @@
-// Real nodes, and a failover to a standby of Debian's Postgres that lacks what nodes have written about
-// themselves.
+// Real nodes, and a failover to a standby of Debian's Postgres that lacks the nodes' latest registrations.
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -14,7 +13,7 @@ import { eventually, until } from '../support/wait.ts'
 
 const unused = { host: '', port: 0, user: '', password: '', database: '' }
 
-describe('a failover that loses what nodes have written about themselves', () => {
+describe('a failover that loses node registrations', () => {
   let primary: DebianPostgres
   let standby: DebianPostgres
   let cleanup: AsyncDisposableStack
@@ -65,7 +64,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     return [headers.get('x-troop-applied'), headers.get('x-troop-lagging')]
   }
 
-  /** Nodes that reach the new primary register again, and may be named too until they have. */
+  /** Nodes that reach the new primary register again, and may be reported as lagging too until they have. */
   function untilWritesSay(node: NodeProcess, count: string, lagging: string | null): Promise<void> {
     return eventually(async () => {
       const answer = await write(node)
@@ -89,7 +88,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     expect(status, text).to.be.within(200, 204)
   }
 
-  it('names a node that is cut off, also on a node that starts later, until one force-leave', async () => {
+  it('reports a cut-off node as lagging, also on a node that starts later, until a single force-leave', async () => {
     const [a, b] = [await start(), await start()]
     await leaveStandbyBehind()
     const c = await start()
@@ -126,7 +125,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     expect(await write(a)).to.deep.equal(['4/4', null])
   })
 
-  it('names a node of 0.6.0 beside another, and counts it under its name when it returns', async function () {
+  it('reports a 0.6.0 node as lagging along with another node, and counts it under its name when it returns', async function () {
     const release = cleanup.adopt(await checkOutRelease(this, releases['0.6.0']), (one) => one.remove())
     const startOlder = async () => {
       const node = await NodeProcess.prepare(unused, settingsFor(), { checkout: release.dir })
@@ -153,7 +152,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     expect(await standby.query(names)).to.deep.equal(before)
   })
 
-  it('names a node that has restarted in the lost time, and reaches the others but not the new primary', async () => {
+  it('reports a node as lagging that restarted during the lost period, and reaches its peers but not the new primary', async () => {
     const [a, c] = [await start(), await start([primary])]
     const name = await newestName()
     c.signal('SIGTERM')
@@ -166,7 +165,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     await expectNamed(a, name, 2)
   })
 
-  it('names a data plane that is cut off, and counts it under its name when it returns', async () => {
+  it('reports a cut-off data plane as lagging, and counts it under its name when it returns', async () => {
     const planes = cleanup.adopt(await Planes.make(), (all) => all.remove())
     const a = await planes.startControlPlane(settingsFor())
     const wire = await TcpProxy.to('127.0.0.1', Number(linkAddress(a).split(':').at(-1)))
@@ -191,7 +190,7 @@ describe('a failover that loses what nodes have written about themselves', () =>
     expect(await standby.query(`select name from nodes where role = 'data_plane'`)).to.deep.equal([{ name }])
   })
 
-  it('announces the plugins again, although no event is lost', async () => {
+  it('makes nodes announce their plugins again, although no change log event is lost', async () => {
     const planes = cleanup.adopt(await Planes.make(), (all) => all.remove())
     const a = await planes.startControlPlane(settingsFor())
     await planes.startDataPlane([a])

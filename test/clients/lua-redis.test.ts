@@ -40,7 +40,7 @@ describe('resty.redis', () => {
     ])
   })
 
-  it('shares neither a login nor a database with other objects', async () => {
+  it('shares neither the login nor the selected database between client objects', async () => {
     await run(`${loggedIn} assert(red:select(1)) red:set("place", "one") red:set_keepalive()`)
     expect(await run(`${loggedIn} return red:get "place", red:select(1), red:get "place"`)).to.deep.equal([
       null,

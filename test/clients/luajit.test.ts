@@ -151,7 +151,7 @@ describe('Lua, compared with LuaJIT', () => {
     )
   }
 
-  it('has the habits of LuaJIT', async () => {
+  it("reproduces LuaJIT's quirks", async () => {
     expect(await differences(habits)).to.deep.equal([])
   })
 

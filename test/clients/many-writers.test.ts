@@ -1,4 +1,5 @@
-// Many writers on real nodes at once, so that their writes share commits, pushes and receipts.
+// Many writers on real nodes at once, so that their writes share commits, pushes and receipts (on-disk
+// records of acknowledged changes).
 import { expect } from 'chai'
 import pg from 'pg'
 import type { JsonObject } from '../../src/base/json.ts'
@@ -19,7 +20,7 @@ const keysQuery = 'select key from gateway_keyauth_credentials'
 const keysIn = async (database: { query(text: string): Promise<pg.QueryResultRow[]> }) =>
   (await database.query(keysQuery)).map(({ key }) => String(key))
 
-/** A write names a paused node after this time. */
+/** A write reports a paused node as lagging after this time. */
 const hasty = { ...patientCluster, ack_timeout: '1s' }
 
 describe('many writers on all nodes', function () {
@@ -40,7 +41,7 @@ describe('many writers on all nodes', function () {
     return group
   }
 
-  /** The node stays away until the others have revoked some keys without it. */
+  /** The node stays down until the others have revoked some keys without it. */
   const interrupt = (revokers: Revokers, node: NodeProcess, signal: 'SIGKILL' | 'SIGSTOP') => async () => {
     revokers.unreachable.add(node)
     node.signal(signal)
@@ -88,7 +89,7 @@ describe('many writers on all nodes', function () {
   })
 
   for (const writers of [10, 100])
-    it(`keep the promise as ${writers} behind PgBouncer, with data planes, and beside nodes of 0.5.0 and 0.6.0 that write too`, async function () {
+    it(`get no stale response as ${writers} behind PgBouncer, with data planes, and beside nodes of 0.5.0 and 0.6.0 that write too`, async function () {
       const planes = keep(await Planes.make())
       const pooler = await PgBouncer.start(requireProgram(this, 'pgbouncer'), planes.group.database)
       releases.defer(() => pooler.stop())
@@ -114,7 +115,7 @@ describe('many writers on all nodes', function () {
       await revokers.expectNothingLost(await keysIn(planes.group.database))
     })
 
-  it('keep their own outcomes if all want the same name', async () => {
+  it('each get their own result if all try to create the same name', async () => {
     const { nodes } = await startThree()
     for (let round = 0; round < 20; round++) {
       const create = (i: number) =>
@@ -124,7 +125,7 @@ describe('many writers on all nodes', function () {
     }
   })
 
-  it('meet no deadlock beside applies and a writer in psql that change the same rows, and reach all nodes', async () => {
+  it('do not deadlock with applies and a psql session that change the same rows, and their writes reach all nodes', async () => {
     const { nodes, database } = await startThree()
     const psql = releases.adopt(new pg.Client(database), (client) => client.end())
     await psql.connect()

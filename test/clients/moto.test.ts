@@ -1,5 +1,5 @@
 // aws-lambda in a real node against moto, which checks signatures and rights. Without Docker, each function
-// of moto returns its event. Use the version of .ci/release: others can refuse URLs with escapes.
+// of moto returns its event. Use the version of .ci/release: others can reject URLs with escapes.
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { elementOf } from '../../src/plugins/shipped/aws-lambda/aws-client.ts'
@@ -102,20 +102,20 @@ describe('aws-lambda against moto', () => {
 
   it("calls a function with the plugin's key", () => expectStatus(invoker, 200))
 
-  it("calls it with the key in the node's environment", () =>
+  it("calls a function with the key in the node's environment", () =>
     expectStatus({ aws_key: null, aws_secret: null }, 200))
 
-  it('signs an ARN', () =>
+  it('signs a request that identifies the function by its ARN', () =>
     expectStatus({ ...invoker, function_name: 'arn:aws:lambda:eu-west-1:123456789012:function:orders' }, 200))
 
-  it('signs a qualifier', () => expectStatus({ ...invoker, qualifier: '$LATEST' }, 200))
+  it('signs a request that has a qualifier', () => expectStatus({ ...invoker, qualifier: '$LATEST' }, 200))
 
-  it('is refused with a wrong secret, by Lambda and by STS', async () => {
+  it('is rejected with a wrong secret, by Lambda and by STS', async () => {
     await expectStatus({ ...invoker, aws_secret: 'wrong' }, 500)
     await expectStatus({ ...withRole(), aws_secret: 'wrong' }, 500)
   })
 
-  it('gets the right to call from an assumed role', async () => {
+  it('gets permission to invoke from an assumed role', async () => {
     await expectStatus(assumer, 500)
     await expectStatus(withRole(), 200)
   })

@@ -1,4 +1,4 @@
-// curl and openssl as clients of mtls-auth: which handshakes ask for a certificate, and which sessions are
+// curl and openssl as clients of mtls-auth: which handshakes request a certificate, and which sessions are
 // resumed.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
@@ -47,7 +47,7 @@ describe('clients of mtls-auth', () => {
 
   const add = (entity: string, row: JsonObject) => gateway.add(entity, row).id as string
 
-  /** Resolves with all that `openssl s_client` prints about a request for the guarded host. */
+  /** Resolves with all that `openssl s_client` prints about a request for the protected host. */
   async function connect(serverName: string, ...flags: string[]): Promise<string> {
     const target = ['-connect', `127.0.0.1:${gateway.tlsPort}`, '-servername', serverName]
     const running = promisify(execFile)('openssl', ['s_client', '-ign_eof', '-msg', ...target, ...flags])
@@ -68,7 +68,7 @@ describe('clients of mtls-auth', () => {
     describe(`openssl ${version}`, () => {
       const session = () => `${root.path}${version}.session`
 
-      it('is asked for a certificate under the guarded name alone, and gets no further under another', async () => {
+      it('is asked for a certificate only under the protected server name, and cannot reach the route under another name', async () => {
         expect(await connect('guarded.test', version, ...asAlice()))
           .include('CertificateRequest')
           .include('200 OK')
@@ -76,7 +76,7 @@ describe('clients of mtls-auth', () => {
         expect(other).include('401 Unauthorized').not.include('CertificateRequest')
       })
 
-      it('resumes the session of an open name there, but not under the guarded name', async () => {
+      it('resumes the TLS session of an unprotected server name under that name, but not under the protected name', async () => {
         await connect('open.test', version, '-sess_out', session())
         const resume = (name: string, ...flags: string[]) =>
           connect(name, version, '-sess_in', session(), ...flags)
@@ -91,7 +91,7 @@ describe('clients of mtls-auth', () => {
           .include('200 OK')
       })
 
-      it('cannot use the session of a certificate in its place', async () => {
+      it('cannot resume a TLS session instead of presenting the certificate', async () => {
         await connect('guarded.test', version, '-sess_out', session(), ...asAlice())
         for (const name of ['guarded.test', 'open.test'])
           expect(await connect(name, version, '-sess_in', session()))
@@ -99,7 +99,7 @@ describe('clients of mtls-auth', () => {
             .include('401 Unauthorized')
       })
 
-      it('learns the authorities only with send_ca_dn, whichever certificate the name has', async () => {
+      it('receives the list of CAs only with send_ca_dn, whichever server certificate the name has', async () => {
         for (const send_ca_dn of [false, true]) {
           await configure({ send_ca_dn })
           for (const name of ['guarded.test', 'own.test']) {
@@ -117,7 +117,7 @@ describe('clients of mtls-auth', () => {
     ['--http1.1', 401],
     ['--http2', 421],
   ] as const)
-    it(`lets curl ${version} pass with a certificate, and only under the guarded name`, async () => {
+    it(`lets curl ${version} pass with a certificate, and only under the protected server name`, async () => {
       const statusOf = async (name: string, ...flags: string[]) => {
         const target = [
           '--connect-to',

@@ -41,7 +41,7 @@ describe('nginx between two gateways, over HTTP/2', () => {
   })
 
   // github.com/grpc/grpc-java/issues/8310
-  it('loses no call although nginx ends each connection after 20', async () => {
+  it('loses no call although nginx closes each connection after 20 requests', async () => {
     const connections = new Set<unknown>()
     const callOften = async (caller: number) => {
       for (let i = 0; i < 50; i++) {
@@ -61,7 +61,7 @@ describe('nginx between two gateways, over HTTP/2', () => {
     expect(await client.one('fail', '')).include({ code: status.FAILED_PRECONDITION, details: 'nö: 100 %' })
   })
 
-  it('passes on a message that is larger than all windows, and its trailers', async () => {
+  it('passes on a message that is larger than all flow control windows, and its trailers', async () => {
     const { message, trailers } = await client.one('one', 'a'.repeat(20_000_000))
     expect([message.length, trailers.get('x-trailer')]).deep.equal([20_000_000, ['after']])
   })

@@ -125,7 +125,7 @@ describe('nginx as upstream', () => {
     expect(trailers).deep.equal({ 'x-sum': '42' })
   })
 
-  it('forwards heads of tens of kB, of requests and responses', async () => {
+  it('forwards request and response headers of tens of kB', async () => {
     const long = 'x'.repeat(14_000)
     const [length, value] = (await bodyOf('/seen', { 'x-long': long, 'x-longer': long })).split(' ')
     expect(value).equal(long)
@@ -147,7 +147,7 @@ describe('nginx as upstream', () => {
     expect([same.statusCode, same.headers.etag]).deep.equal([304, head.headers.etag])
     expect(await same.body.text()).equal('')
     expect((await request('/none')).headers['x-requests']).equal('4')
-    // It tells no length where GET would be answered in chunks.
+    // nginx sends no length where it would respond to GET in chunks.
     const packed = await request('/packed/words.txt', {
       method: 'HEAD',
       headers: { 'accept-encoding': 'gzip' },
@@ -205,14 +205,14 @@ describe('nginx as upstream', () => {
     expect([gone.statusCode, await gone.body.text()]).deep.equal([204, ''])
   })
 
-  it("delivers nginx's response to an upload that it refuses early", async () => {
+  it("delivers nginx's response to an upload that it rejects early", async () => {
     const { statusCode, body } = await request('/small/x', { method: 'PUT', body: Buffer.alloc(5_000_000) })
     expect(statusCode).equal(413)
     expect(await body.text()).match(/413 Request Entity Too Large[\s\S]*<\/html>\r\n$/)
     expect((await gateway.record()).response).include({ status: 413 })
   })
 
-  it('matches responses to hundreds of requests', async () => {
+  it('returns the matching response to each of hundreds of requests', async () => {
     const all = Array.from({ length: 300 }, async (_, i) => {
       expect((await bodyOf('/seen', { 'x-long': String(i) })).split(' ')[1]).equal(String(i))
     })
@@ -289,7 +289,7 @@ describe('nginx in front of the gateway', () => {
     expect(accepted()).equal(3)
   })
 
-  it('sends requests, also chunked uploads, over kept connections and gets the matching responses', async () => {
+  it('sends requests, also chunked uploads, over keep-alive connections and gets the matching responses', async () => {
     const all = Array.from({ length: 40 }, async (_, i) => {
       const body = i % 2 === 0 ? null : new Blob([`${i} ${words}`]).stream()
       const init = body ? { method: 'POST', body, duplex: 'half' as const } : {}
@@ -313,7 +313,7 @@ describe('nginx in front of the gateway', () => {
     expect((await fetched('/kept?apikey=abc', { method: 'POST', body: words })).status).equal(200)
   })
 
-  it('tells a route for HTTPS which scheme and port the client used', async () => {
+  it("passes the client's scheme and port to an HTTPS-only route", async () => {
     const { id } = gateway.add('services', { host: '127.0.0.1', port: upstream.port })
     const route = {
       hosts: ['test'],

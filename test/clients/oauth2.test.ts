@@ -9,7 +9,7 @@ import { TestGateway } from '../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../support/proxy/models.ts'
 
 describe('oauth2 with a client library', () => {
-  it('gives tokens by each grant, and renews them', async function () {
+  it('issues tokens for each grant type, and refreshes them', async function () {
     const python = requirePython(this, 'authlib, requests')
     const upstream = await new Upstream().start()
     const writer = new CatalogWriter()

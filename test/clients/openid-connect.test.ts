@@ -27,7 +27,7 @@ describe('openid-connect with oidc-provider', () => {
   let nodes: readonly [NodeProcess, NodeProcess, NodeProcess]
   let provider: Provider
   let issuer: string
-  /** The life of the access token of a sign-in, in seconds. Refreshed ones last for an hour. */
+  /** The lifetime of the access token of a sign-in, in seconds. Refreshed ones last for an hour. */
   let firstLife: number
   let grants: string[]
   /** The cookie of the browser's session, which the provider sees since cookies ignore ports. */
@@ -124,7 +124,7 @@ describe('openid-connect with oidc-provider', () => {
     fetch(`${node.proxy}/wiki`, { headers: { cookie }, redirect: 'manual' })
   const statusesOnAll = () => Promise.all(nodes.map(async (node) => (await callWithCookie(node)).status))
 
-  it('signs in through one node, goes on through another, and is logged out on all at once', async () => {
+  it('signs in through one node, continues through another, and is logged out on all at once', async () => {
     const seen = await signIn('/wiki/page?a=1')
     expect(seen.url).equal('/page?a=1')
     expect(seen.headers).include({ 'x-user': 'Ann' })
@@ -138,7 +138,7 @@ describe('openid-connect with oidc-provider', () => {
   it('rotates the refresh token once under 20 parallel requests on three nodes', async () => {
     firstLife = 1
     await signIn('/wiki')
-    // The token's life is a lower bound: on a slow machine, the one refresh only happens earlier.
+    // The token's lifetime is a lower bound: on a slow machine, the one refresh only happens earlier.
     await sleep(1000)
     group.upstream.seen.length = 0
     const answers = await Promise.all(

@@ -25,7 +25,7 @@ describe("OpenTelemetry's libraries for Python", () => {
 
   const run = async (...words: string[]) => JSON.parse(await runProgram(python, program, ...words))
 
-  it('find their trace continued, in spans without unknown fields', async () => {
+  it('see their trace continued by the gateway, in spans without unknown fields', async () => {
     const { gateway, upstream } = plugin
     const service = gateway.add('services', { host: '127.0.0.1', port: upstream.port }).id as string
     const routeId = gateway.add('routes', { paths: ['/orders'], service }).id as string

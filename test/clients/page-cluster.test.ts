@@ -1,4 +1,4 @@
-// The page while nodes, the datastore and tokens fail, and on its first day.
+// Tests the Admin UI while nodes, the datastore and tokens fail, and on a new, empty gateway.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
@@ -21,7 +21,7 @@ import { requireProgram } from '../support/programs/program.ts'
 import { version } from '../support/sources.ts'
 import { until } from '../support/wait.ts'
 
-describe('page of a cluster', () => {
+describe('Admin UI of a cluster', () => {
   let server: TestServer
   let cluster: PageCluster
 
@@ -40,7 +40,7 @@ describe('page of a cluster', () => {
     await server?.remove()
   })
 
-  /** The page calls nodes of one machine by its name and their port. */
+  /** The Admin UI labels nodes on the same machine with its name and their port. */
   const portOf = (node: NodeProcess) => node.clusterAddress.replace(/^.*:/, ':')
   const lineOf = (page: Page, node: NodeProcess) =>
     page.getByRole('row').filter({ has: page.getByRole('rowheader', { name: portOf(node) }) })
@@ -60,7 +60,7 @@ describe('page of a cluster', () => {
     for (const path of ['/routes/web', '/services/web']) await cluster.ask(`DELETE ${path}`)
   })
 
-  it('stays short with hundreds of data planes, and sends requests to one of them', async () => {
+  it('keeps the node list short with hundreds of data planes, and sends requests to one of them', async () => {
     await cluster.ask('PUT /consumers/fleet', {})
     const page = await cluster.open('/cluster')
     let failed = 0
@@ -99,7 +99,7 @@ describe('page of a cluster', () => {
     await cluster.ask('DELETE /consumers/fleet')
   })
 
-  it('shows a reader the rows without secrets, and nothing that would change them', async () => {
+  it('shows a read-only user the rows without secrets, and no controls that would change them', async () => {
     const plugins = [{ name: 'http-log', config: { http_endpoint: 'http://127.0.0.1:1/hush' } }]
     const routes = [{ name: 'orders', paths: ['/orders'], plugins }]
     await cluster.apply({
@@ -142,7 +142,7 @@ describe('page of a cluster', () => {
       await cluster.ask(`DELETE ${path}`)
   })
 
-  it('leads from an empty gateway to its first request', async () => {
+  it('guides the user from an empty gateway to its first request', async () => {
     const page = await cluster.open('/')
     await waitForHeadline(page, 'Add your first service')
     await inspect(page, 'start')
@@ -188,12 +188,12 @@ describe('page of a cluster', () => {
     await link(page, 'polled').waitFor()
   })
 
-  it('turns a killed node red, names it after a write, and removes it on request', async () => {
+  it('shows a killed node in red, lists it as lagging after a write, and removes it on request', async () => {
     const killed = cluster.nodes[2]
     const page = await cluster.open('/cluster')
     await waitForHeadline(page, '3 of 3 nodes in sync')
     const failure = new RegExp(`2 of 3 nodes in sync.*${portOf(killed)} has failed`)
-    // While a poll is held, only the event stream can tell it.
+    // While a poll is delayed, only the event stream can report the failure.
     let poll = Promise.withResolvers<Route>()
     await page.route('**/cluster', (route) => poll.resolve(route))
     const latePoll = await poll.promise
@@ -231,7 +231,7 @@ describe('page of a cluster', () => {
     await waitForHeadline(page, '2 of 2 nodes in sync')
   })
 
-  it('counts what a failed node lacks, and claims no time for it after its restart', async () => {
+  it('counts the changes that a failed node is missing, and shows no propagation time for it after its restart', async () => {
     const page = await cluster.open('/cluster')
     await waitForHeadline(page, '3 of 3 nodes in sync')
     await page.route('**/cluster', (route) => route.abort())
@@ -251,7 +251,7 @@ describe('page of a cluster', () => {
     await inspect(page, 'cluster-returned')
   })
 
-  it('turns a hung node red, and back when it continues', async () => {
+  it('shows a hung node in red until it continues', async () => {
     const page = await cluster.open('/cluster')
     await waitForHeadline(page, '3 of 3 nodes in sync')
     cluster.nodes[1].signal('SIGSTOP')
@@ -261,7 +261,7 @@ describe('page of a cluster', () => {
   })
 
   for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
-    it(`says that its own node does not answer after ${signal}, keeps what was typed, and links to the others`, async () => {
+    it(`reports that its own node does not respond after ${signal}, keeps what was typed, and links to the other nodes`, async () => {
       const [own, other] = cluster.nodes
       const page = await cluster.open('/routes/web')
       await field(page, 'Hosts').fill('typed.test')
@@ -280,7 +280,7 @@ describe('page of a cluster', () => {
     })
   }
 
-  it('says that the datastore does not answer, reads the copy, saves nothing, and goes on when it is back', async () => {
+  it('reports an unreachable datastore, reads from the local copy, saves nothing, and recovers when the datastore is back', async () => {
     const page = await cluster.open('/routes/web')
     await field(page, 'Tags').fill('kept')
     await server.stop()
@@ -310,7 +310,7 @@ describe('page of a cluster', () => {
     await waitForHeadline(page, /^Applied on \d of 3 nodes/)
   })
 
-  it('asks for a token, keeps it for the tab alone, and asks again when it has expired', async () => {
+  it('prompts for a token, stores it for the current tab only, and prompts again when it has expired', async () => {
     const [node] = cluster.nodes
     const page = await cluster.visit(`${node.gatewayAdmin}/#/routes/web`)
     await waitForHeadline(page, 'Enter your admin token')
@@ -339,7 +339,7 @@ describe('page of a cluster', () => {
     await node.logged(/"reloaded"/, before)
   })
 
-  it('works below the path of a reverse proxy, and names the setting if that changes the host', async function () {
+  it('works below the path of a reverse proxy, and points to the relevant setting if the proxy changes the host', async function () {
     const admin = cluster.nodes[0].gatewayAdmin
     const nginx = await Nginx.start(
       requireProgram(this, 'nginx'),
@@ -374,7 +374,7 @@ describe('page of a cluster', () => {
     }
   })
 
-  it('says since when nodes could not confirm that they have every change', async () => {
+  it('shows since when nodes have been unable to confirm that they have every change', async () => {
     const page = await cluster.open('/cluster')
     await waitForHeadline(page, /^3 of 3 nodes in sync/)
     await server.stop()
@@ -393,7 +393,7 @@ describe('page of a cluster', () => {
       .waitFor({ state: 'detached' })
   })
 
-  it('names a node that runs from its copy', async () => {
+  it('marks a node that runs from its local copy', async () => {
     const [, , node] = cluster.nodes
     const page = await cluster.open('/cluster')
     await waitForHeadline(page, /^3 of 3 nodes in sync/)

@@ -1,4 +1,4 @@
-// The forms of the page, and files that are dropped on it.
+// The forms of the Admin UI, and files that are dropped on it.
 
 import { X509Certificate } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
@@ -28,7 +28,7 @@ import { until } from '../support/wait.ts'
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
 declare const document: any, DataTransfer: any, DragEvent: any
 
-describe('forms of the page', () => {
+describe('Admin UI forms', () => {
   let cluster: PageCluster
 
   before(async function () {
@@ -90,7 +90,7 @@ describe('forms of the page', () => {
     expect(headers.get('ratelimit-limit')).to.equal('900')
   })
 
-  it('end with the history of the row and of its parts, across a rename', async () => {
+  it('show the history of the row and its child entities at the bottom, across a rename', async () => {
     const services = [
       { name: 'past', url: cluster.group.upstream.url, routes: [{ name: 'was', paths: ['/was'] }] },
     ]
@@ -134,7 +134,7 @@ describe('forms of the page', () => {
       tags: ['other'],
     })
 
-    // A form in which nothing is typed follows.
+    // A form without edits updates itself.
     await button(other, 'Edit again').click()
     await other.waitForFunction(() => document.querySelector('textarea').value === 'one.test\ntwo.test')
   })
@@ -150,7 +150,7 @@ describe('forms of the page', () => {
     expect((await stored('/routes/orders/plugins')).data[0].config.minute).to.not.equal(1)
   })
 
-  it('refuse to empty a key, and change and delete one whose time runs down', async () => {
+  it('reject an empty key, and change and delete a key whose TTL is counting down', async () => {
     await cluster.ask('POST /consumers', { username: 'guest' })
     const { id } = (await cluster.ask('POST /consumers/guest/key-auth', { ttl: 3600 })).body
     const path = `/consumers/guest/key-auth/${id}`
@@ -196,7 +196,7 @@ describe('forms of the page', () => {
     await cluster.ask('DELETE /consumers/visitor')
   })
 
-  it('show a deprecated setting only while it overrides its successor', async () => {
+  it('show a deprecated setting only while it overrides the setting that replaces it', async () => {
     const config = { http_endpoint: cluster.group.upstream.url, queue_size: 100, flush_timeout: 2 }
     const { id } = (await cluster.ask('POST /plugins', { name: 'http-log', enabled: false, config })).body
     const page = await cluster.open(`/plugins/${id}`)
@@ -207,7 +207,7 @@ describe('forms of the page', () => {
     await cluster.ask(`DELETE /plugins/${id}`)
   })
 
-  it('show the plugins of a service among many of its consumers', async () => {
+  it("show a service's own plugins even if it has many consumer-specific plugins", async () => {
     const consumers = Array.from({ length: 101 }, (_, i) => ({ username: `many-${i}` }))
     const limits = consumers.map(({ username }) => ({
       name: 'rate-limiting',
@@ -232,7 +232,7 @@ describe('forms of the page', () => {
     await cluster.ask('DELETE /services/signed')
   })
 
-  it('create a service and a route to it, and name what is missing, taken or unknown', async () => {
+  it('create a service and a route to it, and report missing, duplicate or unknown values', async () => {
     const page = await cluster.open('/services')
     await link(page, 'New service').click()
     expect(await field(page, 'Port').inputValue()).to.equal('80')
@@ -260,7 +260,7 @@ describe('forms of the page', () => {
     expect((await cluster.nodes[1].call('/stock')).status).to.equal(200)
   })
 
-  it('add a plugin to a route, and a consumer with a key that passes it', async () => {
+  it('add a plugin to a route, and a consumer with a key that the plugin accepts', async () => {
     const page = await cluster.open('/routes/keyed')
     await field(page, 'Plugin to add').selectOption('key-auth')
     await button(page, 'Add plugin').click()
@@ -348,7 +348,7 @@ describe('forms of the page', () => {
     expect((await cluster.nodes[1].call('/chosen-too')).status).to.equal(401)
   })
 
-  it('never leave a new route open, even if the write of its plugin fails', async () => {
+  it('never leave a new route unprotected, even if the write of its plugin fails', async () => {
     const page = await cluster.open('/routes/new?service=orders')
     await button(page, 'Save to 3 nodes').click()
     await page.getByText('A route requires a path, a host or another condition').waitFor()
@@ -372,7 +372,7 @@ describe('forms of the page', () => {
     expect(await page.locator('.diff th').allInnerTexts()).to.deep.equal(['Paths', 'Service', 'Plugins'])
   })
 
-  it('add a guarded route with an expression, and show the expression in its form and in the list', async () => {
+  it('add a protected route with an expression, and show the expression in its form and in the list', async () => {
     const expression = 'http.path == "/expressed" &&\nhttp.method != "PUT"'
     const page = await cluster.open('/routes/new?service=orders&name=expressed')
     await button(page, /more field/).click()
@@ -404,7 +404,7 @@ describe('forms of the page', () => {
     await (await cluster.open('/routes/left')).getByText('saving it was interrupted').waitFor()
   })
 
-  it('finish a new route whose plugin was stored without an answer', async () => {
+  it('finish a new route whose plugin was stored although its response was lost', async () => {
     const page = await cluster.open('/routes/new?service=orders&paths=/unanswered')
     await field(page, 'Plugin to add').selectOption('key-auth')
     const loseAnswer = (route: Route) => route.fetch().then(() => route.abort())
@@ -456,7 +456,7 @@ describe('forms of the page', () => {
     expect((await stored('/services/pasted/plugins')).data[0].config.minute).to.equal(5)
   })
 
-  it('name the services that lose their targets with an upstream', async () => {
+  it('list the services that lose their targets when an upstream is deleted', async () => {
     await cluster.ask('POST /upstreams', { name: 'used' })
     await cluster.ask('POST /services', { name: 'user', host: 'used' })
     const page = await cluster.open('/upstreams/used/edit?remove=true')
@@ -479,7 +479,7 @@ describe('forms of the page', () => {
     await inspect(page, 'saved-warning')
   })
 
-  it('move the usual port of a service with its protocol, and keep a chosen one', async () => {
+  it("update a service's default port when its protocol changes, but keep a custom port", async () => {
     const page = await cluster.open('/services/new?name=secure')
     await field(page, 'Protocol').selectOption('https')
     expect(await field(page, 'Port').inputValue()).to.equal('443')
@@ -488,7 +488,7 @@ describe('forms of the page', () => {
     expect(await field(page, 'Port').inputValue()).to.equal('8443')
   })
 
-  it('take a certificate, and show its key on request alone', async () => {
+  it('accept a certificate, and show its private key only on request', async () => {
     const page = await cluster.open('/certificates/new')
     await field(page, 'Server names').fill('shop.test')
     await field(page, 'Certificate').fill(certificate)
@@ -508,7 +508,7 @@ describe('forms of the page', () => {
     await row(page, 'shop.test').getByText(String(year)).waitFor()
   })
 
-  it('have a box for each snippet of Lua, and store each box whole', async () => {
+  it('have a text box for each Lua snippet, and store each box as one value', async () => {
     const guard = (word: string) =>
       `local country = kong.request.get_header("X-Country")\nif country == "XX" then\n  return kong.response.exit(403, "${word}")\nend\n`
     const config = { access: [guard('no'), 'local a\r\nlocal b'] }
@@ -577,7 +577,7 @@ describe('forms of the page', () => {
     }
   })
 
-  it('show all plugins and fields if the node is too old to have hints', async () => {
+  it('show all plugins and fields if the node is too old to provide form hints', async () => {
     const page = await cluster.visit('about:blank')
     await page.route('**/schemas/forms/hints', (route) =>
       route.fulfill({ status: 404, json: { message: 'Not found' } }),
@@ -588,7 +588,7 @@ describe('forms of the page', () => {
     await field(page, 'Renew threshold days').waitFor()
   })
 
-  it('name the consumer of a new credential, and hide its stored secret until it is asked for', async () => {
+  it('show the consumer of a new credential, and hide its stored secret until the user requests it', async () => {
     const { id } = (await cluster.ask('POST /consumers', { username: 'signer' })).body
     const page = await cluster.open(`/consumers/${id}/jwt/new`)
     await page.getByText('It will belong to the consumer signer.').waitFor()
@@ -600,7 +600,7 @@ describe('forms of the page', () => {
     expect(await field(page, 'Secret').inputValue()).to.equal('of-the-signer ')
   })
 
-  it('keep what was typed over a visit to another view, until it is discarded', async () => {
+  it('keep what was typed during a visit to another view, until it is discarded', async () => {
     const page = await cluster.open('/services/orders')
     await field(page, 'Path').fill('/typed')
     await link(page, 'History').click()
@@ -624,7 +624,7 @@ describe('forms of the page', () => {
     await cluster.ask('DELETE /vaults/files')
   })
 
-  it('make a vault of either kind', async () => {
+  it('create a vault of either kind', async () => {
     for (const name of ['env', 'fs']) {
       const page = await cluster.open('/vaults/new')
       await field(page, 'Prefix').fill(`new-${name}`)
@@ -636,7 +636,7 @@ describe('forms of the page', () => {
     }
   })
 
-  it('ask before they delete, and say why a row cannot be deleted', async () => {
+  it('ask for confirmation before a delete, and explain why a row cannot be deleted', async () => {
     // The page links to five routes, and the service orders has more by now.
     await cluster.ask('POST /services', { name: 'lone', url: cluster.group.upstream.url })
     await cluster.ask('POST /services/lone/routes', { name: 'doomed', paths: ['/doomed'] })
@@ -722,7 +722,7 @@ describe('forms of the page', () => {
       }
     })
 
-    it('show the conditions of a stream route in place of those of requests, and add its plugin first', async () => {
+    it('show the match conditions of a stream route instead of the HTTP ones, and add its plugin first', async () => {
       const page = await cluster.open('/routes/new?name=stream')
       await field(page, 'tcp').check()
       await field(page, 'Destinations').fill('5432\ndatabase')
@@ -766,7 +766,7 @@ describe('forms of the page', () => {
     })
   })
 
-  describe('for files', () => {
+  describe('for configuration files', () => {
     const fileOf = (routes: string) =>
       `_format_version: "3.0"\r\nservices:\r\n- name: filed\r\n  url: ${cluster.group.upstream.url}\r\n  routes: [${routes}]\r\n`
 
@@ -780,7 +780,7 @@ describe('forms of the page', () => {
         [...bytes],
       )
 
-    it('show the plan of a dropped one, and apply it', async () => {
+    it('show the plan for a file that is dropped on the page, and apply it', async () => {
       const page = await cluster.open('/cluster')
       await waitForHeadline(page, '3 of 3 nodes in sync')
       await drop(page, Buffer.from(fileOf('{name: filed, paths: [filed]}')))
@@ -803,7 +803,7 @@ describe('forms of the page', () => {
       expect((await cluster.nodes[1].call('/filed')).status).to.equal(200)
     })
 
-    it('ask for variables and before deletes, and refuse a plan that is out of date', async () => {
+    it('prompt for variables, ask for confirmation of deletes, and reject a stale plan', async () => {
       const page = await cluster.open('/file')
       await field(page, 'Tags').fill('team')
       await page.keyboard.press('Tab')
@@ -836,7 +836,7 @@ describe('forms of the page', () => {
 
     before(() => write('POST /services/orders/routes', { name: 'undone', paths: ['/undone'] }))
 
-    it('show the plan from the history, and then take the change back on all nodes', async () => {
+    it('show the plan from the history, and then revert the change on all nodes', async () => {
       const change = await write('PATCH /routes/undone', { paths: ['/wrong'] })
       const page = await cluster.open(`/history?change=${change}`)
       await link(page, 'Undo this change').click()
@@ -849,7 +849,7 @@ describe('forms of the page', () => {
       expect(await statuses()).to.deep.equal([200, 200, 200])
     })
 
-    it('ask apart before a guard goes, also after the command in the search field', async () => {
+    it('ask for separate confirmation before removing a security plugin, also for an undo command in the search field', async () => {
       const change = await write('POST /routes/undone/plugins', { name: 'key-auth' })
       const page = await cluster.open('/cluster')
       await page.getByPlaceholder('Search or type a command').fill(`undo ${change}`)
@@ -864,7 +864,7 @@ describe('forms of the page', () => {
       expect(await statuses()).to.deep.equal([200, 200, 200])
     })
 
-    it('change nothing if the row was changed after the plan, and name the author', async () => {
+    it('change nothing if the row was changed after the plan, and show the author of that change', async () => {
       const change = await write('PATCH /routes/undone', { tags: ['first'] })
       const page = await cluster.open(`/undo?change=${change}`)
       await waitForHeadline(page, /would change 1/)

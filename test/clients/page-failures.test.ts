@@ -1,4 +1,4 @@
-// The page says why a route fails.
+// Tests that the Admin UI shows why a route fails.
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect } from 'chai'
@@ -21,9 +21,9 @@ import { requireProgram } from '../support/programs/program.ts'
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
 declare const document: any, window: any
 
-describe('page while requests fail', () => {
+describe('Admin UI while requests fail', () => {
   let cluster: PageCluster
-  /** Nothing listens there. */
+  /** Nothing listens at this address. */
   let closed: string
 
   before(async function () {
@@ -53,7 +53,7 @@ describe('page while requests fail', () => {
   afterEach(() => cluster.closeTabs())
   after(() => cluster?.stop())
 
-  it('leads from the first view to the route, its reason and the address', async () => {
+  it('links from the overview to the failing route, the failure reason and the upstream address', async () => {
     const cause = `${closed} refused the connection: 502`
     const page = await cluster.open('/')
     await waitForHeadline(page, '3 of 3 nodes in sync. 1 route is returning errors. 1 target is failing.')
@@ -75,13 +75,13 @@ describe('page while requests fail', () => {
     await inspect(page, 'explain-failed')
   })
 
-  it('does not call a failure of a node of 0.2.0 a refusal, and prefers one with a reason', async () => {
+  it('does not label a failure on a 0.2.0 node as a rejection, and prefers a failure that has a reason', async () => {
     const page = await cluster.visit('about:blank')
     await page.route('**/cluster/refusals?*', async (route) => {
       const json = await (await route.fetch()).json()
       const failure = json.data.find(({ status }: { status: number }) => status === 502)
       json.data.unshift({ ...failure, reason: null, address: null })
-      // Nor do many newer kinds of refusals take its row.
+      // Many newer kinds of rejection do not displace its row either.
       if (!route.request().url().includes('status=5xx'))
         for (let status = 400; status < 425; status++) json.data.unshift({ ...failure, reason: null, status })
       await route.fulfill({ json })
@@ -93,7 +93,7 @@ describe('page while requests fail', () => {
     await page.unrouteAll({ behavior: 'ignoreErrors' })
   })
 
-  it('lists each kind of refusal once, and opens it with the plugin that has refused it', async () => {
+  it('lists each kind of rejection once, and shows the rejecting plugin when it is opened', async () => {
     const page = await cluster.open('/explain')
     await row(page, '429').waitFor()
     expect(await page.locator('.refusals tbody tr').count()).to.equal(3)
@@ -110,7 +110,7 @@ describe('page while requests fail', () => {
     await inspect(page, 'explain-refused')
   })
 
-  it('tells a reader of recent failures, of doubt, and of each URL without a route', async () => {
+  it('shows a read-only user recent failures, an uncertain route match, and each URL without a route', async () => {
     for (const path of ['/nope', '/nope', '/other', '/invoices/7']) await cluster.nodes[0].call(path)
     const page = await cluster.open('/explain?url=http://a.test/invoices', readToken)
     await waitForHeadline(page, /^invoices should receive it. 100% of recent requests failed/)
@@ -124,7 +124,7 @@ describe('page while requests fail', () => {
     await waitForHeadline(page, 'shop probably receives the request')
   })
 
-  it('opens a row to its requests after a flood of 4xx, and finds one by its id on another node', async () => {
+  it('expands a row to its requests after a flood of 4xx responses, and finds a request by its id on another node', async () => {
     const [first, second] = cluster.nodes
     const id = String((await second.call('/invoices/8')).headers.get('x-kong-request-id'))
     await Promise.all(Array.from({ length: 330 }, (_, i) => second.call(`/scan/${i}`)))
@@ -151,7 +151,7 @@ describe('page while requests fail', () => {
     )
   })
 
-  it('shows the requests of a consumer after a click, holds them still, and ends the stream', async () => {
+  it('shows the requests of a consumer after a click, pauses the list, and ends the stream', async () => {
     const page = await cluster.open('/consumers/acme')
     const streams: unknown[] = []
     page.on(
@@ -185,7 +185,7 @@ describe('page while requests fail', () => {
     expect(streams).to.have.length(2)
   })
 
-  it('tells of gaps, missing nodes and the end of the stream, and tells a reader why not', async () => {
+  it('reports gaps, missing nodes and the end of the request stream, and explains to a read-only user why it is unavailable', async () => {
     const page = await cluster.open('/routes/search')
     const request = { time: '2026-01-01T00:00:00Z', node: 'gw-1', method: 'GET', host: 'a.test', status: 200 }
     const events = [
@@ -208,7 +208,7 @@ describe('page while requests fail', () => {
     expect(await button(reader, 'Watch').count()).to.equal(0)
   })
 
-  it('names the owner of a plugin with its kind, and its consumer group in an explanation', async () => {
+  it('shows the entity that a plugin is attached to with its type, and its consumer group in an explanation', async () => {
     await cluster.ask('POST /consumer_groups', { name: 'gold' })
     await cluster.ask('POST /consumer_groups/gold/consumers', { consumer: 'acme' })
     await cluster.ask('POST /consumer_groups/gold/plugins', { name: 'rate-limiting', config: { year: 9 } })
@@ -240,7 +240,7 @@ describe('page while requests fail', () => {
     await waitForHeadline(page, `${closed} is unhealthy`)
   })
 
-  it('names the plugins for all requests once, outside the rows of routes', async () => {
+  it('lists the global plugins once, outside the rows of routes', async () => {
     const page = await cluster.open('/routes')
     await page.getByText('Global plugins: correlation-id.').waitFor()
     await row(page, 'orders').getByText('key-auth, acl', { exact: true }).waitFor()
@@ -257,7 +257,7 @@ describe('page while requests fail', () => {
     expect(await row(page, 'was migrated or restored').count()).to.equal(1)
   })
 
-  it('keeps the end of a long name in sight, and offers every tag', async () => {
+  it('keeps the end of a long name visible, and offers every tag', async () => {
     const name = `${'payments-reconciliation-'.repeat(4)}7-route-3`
     const tags = Array.from({ length: 40 }, (_, i) => `team-${10 + i}`)
     await cluster.ask('POST /services/shop/routes', { name, paths: ['/long'], tags })
@@ -270,7 +270,7 @@ describe('page while requests fail', () => {
     expect(overflow).to.be.at.most(0)
   })
 
-  it('names rows that cannot run and certificates that end, on the first view and on their own', async () => {
+  it('flags rows that cannot run and certificates that expire, in the overview and in their own views', async () => {
     const [now, dayMs] = [Date.now(), 86_400_000]
     const expiring = makeSelfSigned({
       validFrom: now - 88 * dayMs,
@@ -355,7 +355,7 @@ describe('page while requests fail', () => {
     await cluster.ask(`DELETE /certificates/${id}`)
   })
 
-  it('no longer counts a route with errors once it is deleted', async () => {
+  it('stops counting a route as failing once it is deleted', async () => {
     await cluster.nodes[0].call('/invoices')
     const [first, list] = [await cluster.open('/'), await cluster.open('/routes')]
     for (const page of [first, list]) await waitForHeadline(page, '1 route is returning errors')

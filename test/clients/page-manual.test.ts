@@ -60,7 +60,7 @@ describe('manual in a browser', () => {
     expect(pages.filter((url) => !linked.has(url))).to.deep.equal([])
   })
 
-  it('finds settings, plugins, words of nginx and answers to questions', async () => {
+  it('finds settings, plugins, nginx terms and answers to questions', async () => {
     const page = await cluster.visit(manual)
     expect((await search(page, 'postgres.host'))[0]).to.equal('Configuration › postgres.host')
     expect(await page.locator('.results li p').first().innerText()).to.match(/^Host name, IP address/)
@@ -77,7 +77,7 @@ describe('manual in a browser', () => {
     expect(await search(page, '<zzqx> (*')).to.deep.equal([])
   })
 
-  it('loads the texts for the search at its first use, and again after a failure', async () => {
+  it('loads the search index at its first use, and again after a failure', async () => {
     const page = await cluster.visit(manual)
     await page.route('**/sections.js', (route) => route.abort(), { times: 1 })
     await page.getByRole('searchbox').fill('cors')
@@ -86,7 +86,7 @@ describe('manual in a browser', () => {
     await waitForHeadline(page, 'cors')
   })
 
-  it('works from disk, and leads the keyboard to a heading of the same page', async () => {
+  it('works from disk, and moves the keyboard focus to a heading of the same page', async () => {
     const page = await cluster.visit(pathToFileURL(join(site, 'reference/configuration.html')).href)
     await page.keyboard.press('Control+k')
     await page.keyboard.type('proxy.retry_on')
@@ -97,7 +97,7 @@ describe('manual in a browser', () => {
     expect((await page.locator(':target').boundingBox())?.y).to.be.within(50, 150)
   })
 
-  it('returns to the place in the text when a search ends', async () => {
+  it('returns to the previous scroll position when a search ends', async () => {
     const page = await cluster.visit(`${manual}reference/configuration.html#workers`)
     for (const end of [() => page.keyboard.press('Escape'), () => page.getByRole('searchbox').clear()]) {
       await search(page, 'cors')
@@ -106,7 +106,7 @@ describe('manual in a browser', () => {
     }
   })
 
-  it('leaves the keys to an input method while it composes a word', async () => {
+  it('ignores key presses while an input method composes a word', async () => {
     const page = await cluster.visit(manual)
     await search(page, 'cors')
     await page.getByRole('searchbox').dispatchEvent('keydown', { key: 'Escape', isComposing: true })
@@ -147,7 +147,7 @@ describe('manual in a browser', () => {
     }
   })
 
-  it('has its sidebar behind a button on a phone', async () => {
+  it('hides its sidebar behind a button on a phone', async () => {
     const page = await cluster.visit(manual)
     await page.setViewportSize({ width: 390, height: 800 })
     const sidebar = page.getByRole('navigation', { name: 'Manual' })
@@ -165,7 +165,7 @@ describe('manual in a browser', () => {
     expect(box && box.x + box.width).to.be.below(390)
   })
 
-  it('is opened by the forms of the Admin UI, at their fields', async () => {
+  it("is linked from the fields of the Admin UI's forms", async () => {
     for (const [view, target] of [
       ['/services/new', 'entities.html#services'],
       ['/plugins/new?name=cors', 'plugins/cors.html#fields'],

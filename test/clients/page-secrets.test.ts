@@ -15,7 +15,7 @@ import { requireProgram } from '../support/programs/program.ts'
 const app = readFileSync(new URL('../../src/admin/ui/app.tsx', import.meta.url), 'utf8')
 const views = [...app.matchAll(/\['(\/[\w-]*)', \w+View\]/g)].map(([, path]) => path as string)
 
-describe('the secrets of the configuration in the views of the page', () => {
+describe("configuration secrets in the Admin UI's views", () => {
   let cluster: PageCluster
   let url: string
   let change: number
@@ -33,7 +33,7 @@ describe('the secrets of the configuration in the views of the page', () => {
   afterEach(() => cluster.closeTabs())
   after(() => cluster?.stop())
 
-  /** Fields in which the user has typed a secret are no part of the text. */
+  /** Fields in which the user has typed a secret are not part of the text. */
   async function expectMasked(page: Page, expected: string): Promise<void> {
     await page.getByRole('heading', { level: 1 }).waitFor()
     if (expected) await page.getByText(expected).first().waitFor()

@@ -1,4 +1,4 @@
-// The page's side of a sign-in by OpenID Connect, with an issuer whose answers the tests decide.
+// The Admin UI's side of a sign-in by OpenID Connect, with an issuer whose responses the tests control.
 import { expect } from 'chai'
 import type { Page } from 'playwright-core'
 import type { JsonObject } from '../../src/base/json.ts'
@@ -20,7 +20,7 @@ import { requireProgram } from '../support/programs/program.ts'
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
 declare const window: any
 
-describe('page with a sign-in', () => {
+describe('Admin UI with OpenID Connect sign-in', () => {
   let cluster: PageCluster
   let issuer: ScriptedIssuer
   let admin: string
@@ -68,7 +68,7 @@ describe('page with a sign-in', () => {
     await issuer?.stop()
   })
 
-  it('returns to the view, clears the address, and signs out on the node', async () => {
+  it('returns to the original view, cleans up the URL, and signs out on the node', async () => {
     const page = await cluster.visit(`${admin}/#/routes?q=orders`)
     await waitForHeadline(page, 'Sign in to Troop')
     await inspect(page, 'sign-in-issuer')
@@ -94,7 +94,7 @@ describe('page with a sign-in', () => {
     await waitForHeadline(page, 'ann@example.com signed in')
   })
 
-  it('says why a sign-in has failed, and still takes a token', async () => {
+  it('shows why a sign-in has failed, and still accepts a token', async () => {
     const page = await cluster.visit(`${admin}/#/services`)
     await page.goto(`${admin}${issuer.approve(await leave(page), ann)}-of-another-tab`)
     await page.getByText('This sign-in was started in another tab').waitFor()
@@ -112,7 +112,7 @@ describe('page with a sign-in', () => {
     await waitForHeadline(page, '1 service')
   })
 
-  it('brings all typed forms back, and asks for their secrets again', async () => {
+  it('restores all edited forms after a sign-in, and prompts for their secrets again', async () => {
     const page = await cluster.visit(`${admin}/#/consumers/acme/key-auth/new`)
     await signInAs(page, ann)
     await field(page, 'Key').fill('a-key-that-is-hush')

@@ -1,4 +1,4 @@
-// The page shows who you are, manages users, and offers what your role can do.
+// The Admin UI shows who you are, manages users, and offers what your role can do.
 import { expect } from 'chai'
 import type { Page } from 'playwright-core'
 import type { JsonObject } from '../../src/base/json.ts'
@@ -20,7 +20,7 @@ import { requireProgram } from '../support/programs/program.ts'
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
 declare const window: any
 
-describe('page with users', () => {
+describe('Admin UI with users', () => {
   let cluster: PageCluster
 
   const addUser = async (name: string, roles: readonly string[], more: JsonObject = {}): Promise<string> =>
@@ -104,7 +104,7 @@ describe('page with users', () => {
     await waitForHeadline(page, /^1 user$/)
   })
 
-  it('names a taken name at its field', async () => {
+  it('shows an error at the name field if the name is already in use', async () => {
     await addUser('taken', [])
     const page = await cluster.open('/users/new')
     await field(page, 'Name').fill('taken')
@@ -193,7 +193,7 @@ describe('page with users', () => {
     /^(Add|New|Save|Delete|Discard|Apply|Change(?! \d)|Edit|Enable|Undo|add|remove|drain)\b|delete it/
 
   for (const role of ['read-only', 'consumer-admin', 'admin', 'super-admin'])
-    it(`offers ${role} its actions and no others, and sends nothing that is refused`, async () => {
+    it(`offers ${role} only its permitted actions, and sends no request that is rejected`, async () => {
       const page = await cluster.open('/cluster', await addUser(`the-${role}`, [role]))
       await page.getByText(`Signed in as the-${role} ${role}`).waitFor()
       const refused: string[] = []
@@ -228,7 +228,7 @@ describe('page with users', () => {
       expect(refused).to.deep.equal([])
     })
 
-  it('lets consumer-admin add a consumer, a key and a member, and names it in the history', async () => {
+  it('lets consumer-admin add a consumer, a key and a group member, and shows that user in the history', async () => {
     const page = await cluster.open('/consumers/new', await addUser('portal', ['consumer-admin']))
     await field(page, 'Tags').fill('a/b')
     await button(page, '× Tags has an error').waitFor()
@@ -271,7 +271,7 @@ describe('page with users', () => {
     expect((await page.locator('#find').boundingBox())?.width).to.be.above(200)
   })
 
-  it('follows the roles of an open page, and asks for a token once the user is removed', async () => {
+  it('applies role changes to an open page, and prompts for a token once the user is removed', async () => {
     const page = await cluster.open('/routes/orders', await addUser('newcomer', []))
     await waitForHeadline(page, 'You have no role')
     await page.getByText('Signed in as newcomer no role').waitFor()
@@ -288,7 +288,7 @@ describe('page with users', () => {
     expect(await field(page, 'Hosts').inputValue()).to.equal('typed.test')
   })
 
-  it('asks nothing about users of a node without enforce_rbac', async () => {
+  it('sends no requests about users to a node without enforce_rbac', async () => {
     const node = await cluster.group.start({
       admin_api_token: tokens.editor,
       admin_api_read_tokens: [readToken],

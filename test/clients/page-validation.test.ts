@@ -1,4 +1,4 @@
-// The page loads an OpenAPI document from a file, and shows the requests that violate it.
+// The Admin UI loads an OpenAPI document from a file, and shows the requests that violate it.
 import { expect } from 'chai'
 import {
   button,
@@ -12,7 +12,7 @@ import {
 import { paymentsDocument, postPayment } from '../support/plugins/payments-document.ts'
 import { requireProgram } from '../support/programs/program.ts'
 
-describe('page with a validator', () => {
+describe('Admin UI with a request validator', () => {
   let cluster: PageCluster
   const api_spec = paymentsDocument()
   const pluginOf = async (route: string) => (await cluster.ask(`GET /routes/${route}/plugins`)).body.data[0]
@@ -28,7 +28,7 @@ describe('page with a validator', () => {
   afterEach(() => cluster.closeTabs())
   after(() => cluster?.stop())
 
-  it('stores a file as Windows saves it, and shows its size in place of its text', async () => {
+  it('stores a file in the format that Windows saves, and shows its size in place of its text', async () => {
     const text = 'openapi: 3.0.3\r\ninfo: {title: Zürich 100%, version: "1"}\r\npaths: {/a: {get: {}}}\r\n'
     const page = await cluster.open('/routes/edited')
     const choose = (buffer: Buffer) =>
@@ -64,7 +64,7 @@ describe('page with a validator', () => {
     await inspect(page, 'validator-forwarded')
   })
 
-  it('explains a request by the document, unless the token cannot read it', async () => {
+  it('explains a request using the OpenAPI document, unless the token cannot read it', async () => {
     const explain = (method: string, token?: string) =>
       cluster.open(`/explain?method=${method}&url=http://a.test/strict/payments`, token)
     await (await explain('PUT')).getByText('must match an operation').waitFor()

@@ -1,4 +1,4 @@
-// The lists, explanations, history, traffic and search of the page.
+// The lists, explanations, history, traffic and search of the Admin UI.
 import { expect } from 'chai'
 import type { Page } from 'playwright-core'
 import { Upstream } from '../../src/testing/upstream.ts'
@@ -8,7 +8,7 @@ import { requireProgram } from '../support/programs/program.ts'
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
 declare const document: any, window: any
 
-describe('views of the page', () => {
+describe('Admin UI views', () => {
   let cluster: PageCluster
   const spare = new Upstream()
 
@@ -75,7 +75,7 @@ describe('views of the page', () => {
     return page
   }
 
-  it('list 10,000 routes with only the visible ones in the document, and filter them', async () => {
+  it('list 10,000 routes with only the visible ones in the DOM, and filter them', async () => {
     const page = await signedIn('/routes', /^10.004 routes/)
     expect(await page.getByRole('table').getAttribute('aria-rowcount')).to.equal('10005')
     await row(page, '/v1/orders').getByText('correlation-id, key-auth, acl').waitFor()
@@ -129,7 +129,7 @@ describe('views of the page', () => {
     await page.getByRole('img', { name: /p99 latency in the last hour, peak \d/ }).waitFor()
   })
 
-  it('explain a request that was refused, and one that is typed', async () => {
+  it('explain a rejected request, and a request that the user types in', async () => {
     const page = await signedIn('/explain', 'What happens to a request?')
     await cluster.nodes[2].call('/v1/orders/7?secret=1')
     await link(page, /^GET 127.0.0.1:\d+\/v1\/orders\/7$/).click()
@@ -163,7 +163,7 @@ describe('views of the page', () => {
     await waitForHeadline(page, 'This request cannot be explained')
   })
 
-  it('show every change with author, time and fields, and hold new ones back under the pointer', async () => {
+  it('show every change with author, time and fields, and delay new entries while the pointer is over the list', async () => {
     await cluster.ask('PATCH /routes/invoices', { methods: ['GET'], tags: ['billing'] })
     const page = await signedIn('/history', 'deploy changed invoices')
     expect(await page.locator('.diff').innerText()).to.match(/Tags\s+billing\s+Methods\s+GET/)
@@ -265,7 +265,7 @@ describe('views of the page', () => {
     }
   })
 
-  it('work by the keyboard, unless single keys are turned off', async () => {
+  it('can be operated by keyboard, unless single-key shortcuts are turned off', async () => {
     const page = await signedIn('/cluster', '3 of 3 nodes in sync')
     await page.keyboard.type('gr')
     await link(page, 'shop (3)').press('Enter')
@@ -324,7 +324,7 @@ describe('views of the page', () => {
     await page.getByText('GET / every 0.2 seconds').waitFor()
   })
 
-  it('load without layout jumps', async () => {
+  it('load without layout shifts', async () => {
     await cluster.nodes[0].call('/v1')
     const page = await signedIn('/cluster', '3 of 3 nodes in sync')
     for (const [view, last] of [

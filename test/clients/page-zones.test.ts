@@ -1,10 +1,10 @@
-// The page of a cluster with one node in the zone ams, and two in fra.
+// The Admin UI of a cluster with one node in the zone ams, and two in fra.
 import { expect } from 'chai'
 import { inspect, PageCluster, row, tokens, waitForHeadline } from '../support/admin/page.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { requireProgram } from '../support/programs/program.ts'
 
-describe('page of a cluster with zones', () => {
+describe('Admin UI of a cluster with zones', () => {
   let cluster: PageCluster
   let ams: NodeProcess
   let near: string
@@ -34,7 +34,7 @@ describe('page of a cluster with zones', () => {
     await inspect(page, 'zones-explanation')
   })
 
-  it('gives shares by requests if the upstream prefers a zone, and by weight otherwise', async () => {
+  it('shows traffic shares by request count if the upstream prefers a zone, and by weight otherwise', async () => {
     const page = await open('/upstreams/pool')
     const line = row(page, 'zone ams')
     await page.getByText('Each node prefers targets in its own zone').waitFor()
@@ -46,7 +46,7 @@ describe('page of a cluster with zones', () => {
     await line.getByText(/^50\s?%$/).waitFor()
   })
 
-  it('names a zone whose nodes have all failed', async () => {
+  it('flags a zone whose nodes have all failed', async () => {
     const page = await open('/cluster')
     await waitForHeadline(page, '3 of 3 nodes in sync')
     for (const node of cluster.nodes) if (node !== ams) node.signal('SIGKILL')

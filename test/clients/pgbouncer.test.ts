@@ -47,7 +47,7 @@ describe('a connection through PgBouncer', () => {
 
   const settings = `current_setting('statement_timeout') as timeout, current_setting('timezone') as timezone`
 
-  it('has its settings in each kind of statement, and leaves the session as it was', async () => {
+  it('applies its session settings to each kind of statement, and leaves the session as it was', async () => {
     await open({ default_pool_size: 1 })
     await pooler.query(`set statement_timeout = '1h'`)
     const before = await pooler.query(`select ${settings}`)
@@ -63,7 +63,7 @@ describe('a connection through PgBouncer', () => {
     expect(await pooler.query(`select ${settings}`)).to.deep.equal(before)
   })
 
-  it('builds an index of the log in a schema of its own, also with one session of the server', async () => {
+  it('builds an index on the change log in a schema of its own, also with a single server session', async () => {
     await open({ default_pool_size: 1 })
     await test.query('create schema "Indexed"')
     const there = openDatabase(test, { port: pooler.address.port, schema: 'Indexed' })
@@ -158,7 +158,7 @@ describe('a connection through PgBouncer', () => {
     }
   })
 
-  it("stays with a gateway to which only the pooler's search path leads", async () => {
+  it("keeps using a gateway schema that only the pooler's search path points to", async () => {
     await open({ default_pool_size: 1 })
     await test.query('alter schema public rename to moved')
     try {
@@ -182,7 +182,7 @@ describe('a connection through PgBouncer', () => {
     expect(names).to.deep.equal(['one', 'Two', 'public', 'one', 'Two'])
   })
 
-  it("keeps out of a schema with Kong's tables", async () => {
+  it("does not use a schema with Kong's tables", async () => {
     await open({ default_pool_size: 1 })
     await test.query('create schema kong; create table kong.schema_meta (last_executed text)')
     const beside = openDatabase(test, { port: pooler.address.port, schema: 'kong' })
@@ -199,7 +199,7 @@ describe('a connection through PgBouncer', () => {
     expect(changed.numAffectedRows).to.equal(1n)
   })
 
-  it('reports a wrong password or user as a refused login, also to concurrent callers', async () => {
+  it('reports a wrong password or user as a rejected login, also to concurrent callers', async () => {
     await open({})
     for (const login of [{ password: 'wrong' }, { user: 'unknown' }]) {
       const refused = openDatabase(test, { port: pooler.address.port, ...login })
@@ -224,7 +224,7 @@ describe('a connection through PgBouncer', () => {
     })
   }
 
-  it('recognizes transaction mode if two sessions take turns, and another client takes one turn', async () => {
+  it('recognizes transaction mode if two sessions alternate, and another client uses one of them in between', async () => {
     await open({ default_pool_size: 2, server_round_robin: 1 })
     await Promise.all([1, 2].map(() => pooler.query('select pg_sleep(0.2)')))
     await sql`select`.execute(database.ungated)
@@ -279,7 +279,7 @@ describe('nodes behind PgBouncer in transaction mode', () => {
   const appliedBy = ({ headers }: TestResponse) => headers.get('x-troop-applied')
   const enter = async (node: NodeProcess, key: string) => (await node.call(`/guarded?apikey=${key}`)).status
 
-  it('start together on an empty database, after they have said that they wait for the lock', async () => {
+  it('start together on an empty database, after they have logged that they wait for the migration lock', async () => {
     const old = await lockMigrations()
     const launched = Promise.all([first.launch(), second.launch()])
     await Promise.all(
@@ -314,13 +314,13 @@ describe('nodes behind PgBouncer in transaction mode', () => {
     }
   })
 
-  it('find a change by psql without notifications', async () => {
+  it('detect a change made with psql without notifications', async () => {
     await test.query(`update gateway_routes set paths = '["/moved"]' where name = 'open'`)
     for (const node of [first, second])
       await eventually(async () => expect((await node.call('/moved')).status).to.equal(200))
   })
 
-  it('restart without the lock for migrations', async () => {
+  it('restart without taking the migration lock', async () => {
     const old = await lockMigrations()
     second.signal('SIGTERM')
     await second.ended()

@@ -1,4 +1,5 @@
-// Guards on Kong's real PDKs for Go, Python and JavaScript. They run on a data plane with two workers.
+// Security plugins built on Kong's real PDKs for Go, Python and JavaScript. They run on a data plane with two
+// workers.
 import { cp, readdir, utimes, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -95,7 +96,7 @@ describe('plugin servers', () => {
       ({ stdout, stderr }) => `failed: ${stdout}${stderr}`,
     )
 
-  /** Waits until the guard serves. */
+  /** Waits until the plugin serves. */
   async function pidOf(guard: string): Promise<number> {
     const { body } = await retryUntil(
       () => node.call(`/${guard}`, { headers: key }),
@@ -120,7 +121,7 @@ describe('plugin servers', () => {
 
   for (const guard of guards)
     describe(guard, () => {
-      it('has its schema on a control plane, which runs no server', async () => {
+      it("publishes the plugin's schema on a control plane, which runs no plugin server", async () => {
         expect((await control.askGateway('GET', '/plugins/enabled')).body.enabled_plugins).to.include(guard)
         expect((await control.askGateway('GET', `/schemas/plugins/${guard}`)).text).to.include('"key"')
         const refused = await control.askGateway('POST', '/plugins', { name: guard, config: { kye: 'x' } })
@@ -128,7 +129,7 @@ describe('plugin servers', () => {
         expect(await childrenOf(control.pid)).to.deep.equal([])
       })
 
-      it('keeps the key that it checks from an AI provider', async () => {
+      it('does not pass the key that the plugin checks to an AI provider', async () => {
         await using releases = new AsyncDisposableStack()
         const provider = releases.adopt(await new MockProvider().start(), (made) => made.stop())
         const { model, auth } = provider.fieldsFor('one')
@@ -150,7 +151,7 @@ describe('plugin servers', () => {
         expect(JSON.stringify(received)).not.to.match(/open|x-pid/)
       })
 
-      it('gives no outdated response after a change', async () => {
+      it('returns no stale response after a change', async () => {
         await addRoute(`changed-${guard}`, guard)
         for (let n = 1; n <= 10; n++) {
           await setKey(`changed-${guard}`, `key-${n}`)
@@ -161,7 +162,7 @@ describe('plugin servers', () => {
         }
       })
 
-      it('gets the value of a vault reference, and never the reference', async () => {
+      it('passes the plugin the value of a vault reference, and never the reference', async () => {
         const [name, reference] = [`vault-${guard}`, '{vault://env/guard-key}']
         await addRoute(name, guard)
         await setKey(name, reference)
@@ -171,7 +172,7 @@ describe('plugin servers', () => {
         expect(await statusOf(name)).to.equal(503)
       })
 
-      it('reads a large binary body, the route and the version of TLS', async () => {
+      it('lets the plugin read a large binary body, the route and the TLS version', async () => {
         const body = Buffer.alloc(400_000, Buffer.from([0, 200, 255]))
         for (const allowH2 of [false, true]) {
           const dispatcher = new Agent({ allowH2, connect: { ca: certificate, servername: 'localhost' } })
@@ -188,7 +189,7 @@ describe('plugin servers', () => {
         }
       })
 
-      it('guards a WebSocket', async () => {
+      it('protects a WebSocket route', async () => {
         using releases = new DisposableStack()
         const service = releases.adopt(new WebSocketServer({ host: '127.0.0.1', port: 0 }), (one) =>
           one.close(),
@@ -203,7 +204,7 @@ describe('plugin servers', () => {
         expect((await nextEvent(new WebSocket(url, { headers: key }), 'close'))[0]).to.equal(4000)
       })
 
-      it('guards a gRPC call', async () => {
+      it('protects a gRPC call', async () => {
         using releases = new DisposableStack()
         const service = releases.adopt(await new GrpcServer().start(), (one) => one.stop())
         const client = releases.adopt(new GrpcClient(node.tlsPort), (one) => one.close())
@@ -219,17 +220,17 @@ describe('plugin servers', () => {
         expect(service.calls).to.have.length(1)
       })
 
-      it('gives 503 for a phase that hangs, and logs the output of the server', async () => {
+      it('returns 503 for a phase that hangs, and logs the output of the server', async () => {
         expect(await statusOf(guard, { 'x-task': 'hang' })).to.equal(503)
         await node.logged(new RegExp(`${guard} hangs.*a plugin server wrote a line`))
       })
 
-      it('gives 503 for an exception, unless the server hides it as the manual says', async () => {
+      it('returns 503 for an exception, unless the server hides it as the manual describes', async () => {
         expect(await statusOf(guard, { 'x-task': 'raise' })).to.equal(guard === 'js-guard' ? 200 : 503)
       })
 
       for (const signal of ['SIGKILL', 'SIGSTOP'])
-        it(`lets no request without a key pass from ${signal} until a new process serves`, async () => {
+        it(`admits no request without a key between ${signal} and the start of a new server process`, async () => {
           const pid = await pidOf(guard)
           const statuses = await statusesDuring([guard, guard], {}, async () => {
             process.kill(pid, signal)
@@ -240,13 +241,13 @@ describe('plugin servers', () => {
         })
     })
 
-  it('logs the messages of the server for JavaScript without their colours and drafts', async () => {
+  it("logs the JavaScript server's messages without colour codes and draft lines", async () => {
     await statusOf('js-guard', { 'x-task': 'raise' })
     await node.logged(/\[WARN\] unhandled exception in js-guard/)
     expect(node.output).to.not.match(/"js-guard".*\[ERROR\]/)
   })
 
-  it('gives Go statistics of the memory that it can read', async () => {
+  it('gives a Go plugin memory statistics in a format that it can decode', async () => {
     expect(await statusOf('go-guard', { ...key, 'x-task': 'memory' })).to.equal(200)
   })
 
@@ -273,7 +274,7 @@ describe('plugin servers', () => {
       expect(text).to.equal(captures)
     })
 
-  it("gives Go nginx's variables", async () => {
+  it("gives a Go plugin nginx's variables", async () => {
     const variables = {
       server_name: 'kong',
       proxy_add_x_forwarded_for: '127.0.0.1',
@@ -287,12 +288,12 @@ describe('plugin servers', () => {
     }
   })
 
-  it('serves a request that waits in Go during a write, and runs the phase again only if it must', async () => {
+  it('serves a request that waits in a Go plugin during a write, and runs the phase again only if it must', async () => {
     await addRoute('waiting', 'go-guard')
     await write('POST', '/consumers', { username: 'waiting' })
     await write('POST', '/consumers/waiting/key-auth', { key: 'waiting' })
     await write('POST', '/routes/waiting/plugins', { name: 'key-auth' })
-    // Only a lookup after the guard notices a change.
+    // Only a lookup after the plugin notices a change.
     await write('POST', '/routes/waiting/plugins', { name: 'acl', config: { deny: ['none'] } })
     await write('POST', '/routes/waiting/plugins', { name: 'correlation-id' })
     async function sendDuring(method: string, change: () => Promise<unknown>) {
@@ -325,7 +326,7 @@ describe('plugin servers', () => {
     expect(await pidOf('js-guard')).to.equal(pid)
   })
 
-  it('replaces a server in Python whose lock an exception has kept, long before the timeout', async () => {
+  it('replaces a Python server whose lock was left held by an exception, long before the timeout', async () => {
     await node.configure({
       plugin_servers: { ...servers, 'python-guard': { ...servers['python-guard'], timeout: '1h' } },
     })
@@ -343,7 +344,7 @@ describe('plugin servers', () => {
     ['python-guard', 'two.py', 'import not_installed', "No module named 'not_installed'"],
     ['js-guard', 'two.cjs', "require('not-installed')", "Cannot find module 'not-installed'"],
   ] as const)
-    it(`reports why the server has skipped ${file}, and ignores a file that is no plugin`, async () => {
+    it(`reports why the server has skipped ${file}, and ignores a file that is not a plugin`, async () => {
       await using releases = new AsyncDisposableStack()
       const { group, dir } = releases.adopt(await Planes.make(), (one) => one.remove())
       const folder = join(dir, 'plugins')
@@ -406,7 +407,7 @@ describe('plugin servers', () => {
     expect((await readdir(planes.dir)).join()).to.not.include(`.${node.pid}`)
   })
 
-  it('stops a reload whose new server never answers, and serves with the old one meanwhile', async () => {
+  it('aborts a reload whose new server never responds, and serves with the old one meanwhile', async () => {
     const before = await pidOf('go-guard')
     const silent = { start: 'sleep 3600', query: [goGuard, '-dump'], socket: `${goGuard}.socket` }
     await node.configure({ plugin_servers: { ...servers, 'go-guard': silent } })
@@ -416,7 +417,7 @@ describe('plugin servers', () => {
     expect(await pidOf('go-guard')).to.equal(before)
   })
 
-  it('names a server that is down in the status and in a write', async () => {
+  it('reports a server that is down in the status and in the response to a write', async () => {
     const absent = { query: [goGuard, '-dump'], socket: join(planes.dir, 'absent.socket') }
     await node.configure({ plugin_servers: { ...servers, 'go-guard': absent } })
     await troop(node, 'reload')
@@ -429,7 +430,7 @@ describe('plugin servers', () => {
   })
 
   for (const signal of ['SIGKILL', 'SIGQUIT'] as const)
-    it(`ends all servers with a node that gets ${signal}, also one that hangs`, async () => {
+    it(`terminates all servers, even a hung one, when the node receives ${signal}`, async () => {
       process.kill(await pidOf('go-guard'), 'SIGSTOP')
       const pids = await childrenOf(node.pid)
       expect(pids).to.have.length.of.at.least(guards.length)
@@ -456,7 +457,7 @@ describe('plugin servers', () => {
     expect(await kong.call('/')).to.include({ status: 401, text: 'no key' })
   })
 
-  it('follows the guide', async () => {
+  it('works as the guide describes', async () => {
     await using releases = new AsyncDisposableStack()
     const { group } = releases.adopt(await Planes.make(), (one) => one.remove())
     const own = await group.start()

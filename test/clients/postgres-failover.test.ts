@@ -16,7 +16,7 @@ const keysMade = 2000
 describe('nodes on a primary and a standby', () => {
   let first: DebianPostgres
   let second: DebianPostgres
-  /** In front of `first`, to make it hang. */
+  /** A relay in front of `first`, which can make it hang. */
   let wire: TcpProxy
   let upstream: Upstream
   const nodes: NodeProcess[] = []
@@ -72,7 +72,7 @@ describe('nodes on a primary and a standby', () => {
     return keys
   }
 
-  it('refuse to start on a standby, and say so', async () => {
+  it('refuse to start on a standby, and report the reason', async () => {
     await recovered(first)
     await until(async () => (await second.query(`select from gateway.nodes`).catch(() => [])).length === 2)
     const error = await start([second.port]).then(
@@ -94,7 +94,7 @@ describe('nodes on a primary and a standby', () => {
         await Promise.all([callEach(), systemClock.sleep(25)])
     })()
     try {
-      // The former primary returns as a standby. Each state gets calls, however short it is.
+      // The previous primary returns as a standby. Each state gets calls, however short it is.
       for (const step of [() => first.stop(), () => second.promote(), () => first.follow(second)]) {
         await step()
         await callEach()
@@ -114,7 +114,7 @@ describe('nodes on a primary and a standby', () => {
     await recovered(first)
   })
 
-  it('leave a primary that hangs, in the process for large configurations too', async () => {
+  it('fail over from a primary that hangs, also in the child process for large configurations', async () => {
     wire.isolate()
     await first.stop()
     await second.promote()

@@ -72,7 +72,7 @@ describe('an upgrade of Postgres', () => {
     return server
   }
 
-  /** Its owner is no superuser, for whom Postgres 16 and newer restrict the replication worker. */
+  /** Its owner is not a superuser, so Postgres 16 and newer restrict the replication worker. */
   async function createDatabase(server: DebianPostgres): Promise<void> {
     await server.query(`create role gateway login password 'secret'`)
     await server.query('create database troop owner gateway')
@@ -119,7 +119,7 @@ describe('an upgrade of Postgres', () => {
     }
   }
 
-  /** The linked data plane may be named too while it reconnects. */
+  /** The linked data plane may be reported as lagging too while it reconnects. */
   async function expectRevocation(key: string, nodes = 3): Promise<void> {
     const { status, headers, text } = await controlPlane.askGateway('DELETE', `/key-auths/${key}`)
     expect(status, text).to.equal(204)
@@ -174,7 +174,7 @@ describe('an upgrade of Postgres', () => {
     await createDatabase(next)
   }
 
-  /** No data plane has been asked for the key `unused` before. */
+  /** No data plane has looked up the key `unused` before. */
   async function takeOverAddress(): Promise<void> {
     for (const node of [linked, cutOff]) expect((await node.call('/?apikey=unused')).status).to.equal(200)
     await next.start({ port: String(old.port) })
@@ -187,7 +187,9 @@ describe('an upgrade of Postgres', () => {
     await takeOverAddress()
   }
 
-  /** Checks the gate with the first write after the upgrade, and lets the other data plane return. */
+  /**
+   * Checks the pass criteria with the first write after the upgrade, and lets the other data plane return.
+   */
   async function expectSameCluster(server = old): Promise<void> {
     await expectRevocation('third')
     expect(await queryAt(server, 'select id from cluster')).to.deep.equal({ id: cluster })
@@ -211,7 +213,7 @@ describe('an upgrade of Postgres', () => {
     return runProgram(process.execPath, troopProgram, 'status', '-c', node.configPath)
   }
 
-  it('keeps the data planes through pg_upgrade', async () => {
+  it('keeps the data planes registered through pg_upgrade', async () => {
     await startCluster()
     await stopControlPlane()
     await runPgUpgrade()
@@ -220,7 +222,7 @@ describe('an upgrade of Postgres', () => {
     await expectSameCluster()
   })
 
-  it('keeps the data planes through a dump and its restore', async () => {
+  it('keeps the data planes registered through a dump and its restore', async () => {
     await startCluster()
     await startEmptyServer()
     await follow('Stop the writes')
@@ -232,7 +234,7 @@ describe('an upgrade of Postgres', () => {
     await expectSameCluster()
   })
 
-  it('keeps the data planes through a blue/green upgrade with a first copy', async () => {
+  it('keeps the data planes registered through a blue/green upgrade with a first copy', async () => {
     await startCluster()
     await startEmptyServer()
     await follow('Blue/green with logical replication')
@@ -245,7 +247,7 @@ describe('an upgrade of Postgres', () => {
     await expectSameCluster()
   })
 
-  it("lets a provider's upgraded clone follow, and a running control plane settle it for its successor", async () => {
+  it("lets a provider's upgraded clone replace the database, and a running control plane prepare it for the next control plane", async () => {
     await startCluster()
     await queryAt(old, 'create publication troop for all tables')
     const clone = cleanup.adopt(await old.makeStandby(), (one) => one.remove())
@@ -282,7 +284,7 @@ describe('an upgrade of Postgres', () => {
     await expectSameCluster(next)
   })
 
-  it('keeps the data planes for a working directory of 0.7.0', async function () {
+  it('keeps the data planes registered for a working directory of 0.7.0', async function () {
     const newer = how
     how = await launchOf(this, releases['0.7.0'])
     await startCluster()
@@ -294,7 +296,7 @@ describe('an upgrade of Postgres', () => {
     await expectSameCluster()
   })
 
-  it('names the dropped data planes on a new control plane, until the former one restores them', async () => {
+  it('reports the dropped data planes on a new control plane, until the previous control plane restores them', async () => {
     await startCluster()
     await stopControlPlane()
     await runPgUpgrade()

@@ -31,7 +31,7 @@ const callOrders = 'curl -sS --cacert gateway.crt --connect-to ::10.0.0.5:443 ht
 
 describe('the set-up for production in the manual @slow', () => {
   const resources = new CleanupStack()
-  /** By the ports that the pages have. */
+  /** Keyed by the ports that the manual uses. */
   const ports: Record<string, number> = {}
   let dir: string
   let haproxy: ServerProcess
@@ -69,7 +69,7 @@ describe('the set-up for production in the manual @slow', () => {
   })
   after(() => resources.release())
 
-  it("tells the service the client's address, protocol and port", async () => {
+  it("forwards the client's address, protocol and port to the service", async () => {
     const { headers } = JSON.parse(await run(`${callOrders} --interface 127.0.0.99`))
     expect(headers).to.include({
       'x-real-ip': '127.0.0.99',
@@ -78,7 +78,7 @@ describe('the set-up for production in the manual @slow', () => {
     })
   })
 
-  it('asks for a token at a verified Admin API, and lets a read-only user only read', async () => {
+  it('requires a token at the Admin API, whose certificate verifies, and lets a read-only user only read', async () => {
     const call =
       "curl -sS -o /dev/null -w '%{http_code} ' --cacert admin.crt https://10.0.0.12:8444/consumers"
     await run('troop users add oncall --role read-only > oncall.token')
@@ -97,12 +97,12 @@ describe('the set-up for production in the manual @slow', () => {
   })
 
   for (const guide of guidesForProduction) {
-    it(`gives the output of ${guide}, and still serves`, async () => {
+    it(`produces the output shown in ${guide}, and still serves`, async () => {
       const token = (await run('cut -d: -f2 emergency.tokens')).trim()
       await untilHealthy(token, `reader-of-${guide}`)
       if (guide === 'lost-database.md') await postgres.query('drop database troop with (force)')
       const reader = readerWith(token)
-      // After a restart, the node is no child of this process.
+      // After a restart, the node is not a child of this process.
       if (guide === 'upgrade.md')
         resources.defer('restarted node', async () => void (await run('troop stop || true')))
       await reader.follow(guide)
@@ -113,7 +113,7 @@ describe('the set-up for production in the manual @slow', () => {
     })
   }
 
-  it('adds a fourth node as nodes.md says, and removes it after a stop and after a crash', async () => {
+  it('adds a fourth node as nodes.md describes, and removes it after a stop and after a crash', async () => {
     const fourth = '127.0.0.14'
     const token = (await run('cut -d: -f2 emergency.tokens')).trim()
     const reader = readerWith(token)

@@ -73,7 +73,7 @@ describe('the PROXY protocol', () => {
 
   for (const scheme of ['http', 'https'] as const) {
     for (const option of ['send-proxy', 'send-proxy-v2']) {
-      it(`names the client of ${scheme} behind HAProxy with ${option}`, async function () {
+      it(`reports the client address of ${scheme} behind HAProxy with ${option}`, async function () {
         const port = await startHaproxy(this, '', `server one 127.0.0.1:${portFor(scheme)} ${option}`)
         for (const version of versions[scheme]) {
           expect(await addressSeen(`${scheme}://127.0.0.1:${port}`, version), version).to.equal(client)
@@ -81,7 +81,7 @@ describe('the PROXY protocol', () => {
       })
     }
 
-    it(`names the client of ${scheme} behind nginx`, async function () {
+    it(`reports the client address of ${scheme} behind nginx`, async function () {
       const program = requireProgram(this, 'nginx')
       if (!existsSync(streamModule)) skipWithout(this, streamModule)
       const pass = `proxy_pass 127.0.0.1:${portFor(scheme)}; proxy_protocol on;`
@@ -101,7 +101,7 @@ describe('the PROXY protocol', () => {
     ['tls', 'tls'],
     ['tls_passthrough', 'tcp'],
   ] as const) {
-    it(`names the client of a route for ${route} to nginx as a service for ${service}`, async function () {
+    it(`passes the client address from a route for ${route} to nginx as a service for ${service}`, async function () {
       const [host, pair] = ['127.0.0.1', join(dir, 'pair.pem')]
       const ssl = service === 'tls' || route === 'tls_passthrough' ? 'ssl' : ''
       balancer = await Nginx.start(
@@ -132,7 +132,7 @@ describe('the PROXY protocol', () => {
     })
   }
 
-  it('skips the extensions of an HAProxy that ends TLS', async function () {
+  it('skips the extensions of an HAProxy that terminates TLS', async function () {
     const extensions = 'send-proxy-v2-ssl proxy-v2-options authority,crc32c,ssl-cipher'
     const port = await startHaproxy(
       this,
@@ -154,11 +154,11 @@ describe('the PROXY protocol', () => {
     expect(gateway.lines).to.deep.equal([])
   })
 
-  it('takes the header of curl, over HTTP and HTTPS', async () => {
+  it("accepts curl's PROXY header, over HTTP and HTTPS", async () => {
     for (const scheme of ['http', 'https']) {
       const url = `${scheme}://127.0.0.1:${portFor(scheme)}`
       const claim = ['--header', 'X-Forwarded-For: 198.51.100.1']
-      // The header names curl's own address, which is trusted, so its claim counts.
+      // The header contains curl's own address, which is trusted, so the address that curl claims is used.
       const { headers } = JSON.parse(await curl('--insecure', '--haproxy-protocol', ...claim, url))
       expect(headers, scheme).to.include({ 'x-real-ip': '198.51.100.1' })
     }

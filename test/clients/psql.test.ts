@@ -25,7 +25,8 @@ const session = `select concat_ws(' ', current_user, current_database(), current
   from pg_stat_ssl where pid = pg_backend_pid()`
 
 /**
- * With the words that the session must have. PORT, STANDBY, CLOSED and DIR stand for the values of this run.
+ * Each case lists the words that the session's description must contain. PORT, STANDBY, CLOSED and DIR stand
+ * for the values of this run.
  */
 const strings: Readonly<Record<string, string>> = {
   'postgres://troop:secret@127.0.0.1:PORT/postgres': 'troop postgres PORT 4MB tls',
@@ -75,7 +76,7 @@ const strings: Readonly<Record<string, string>> = {
   'URL?connect_timeout=soon': 'refused',
 }
 
-describe('a connection string, beside psql', () => {
+describe('a connection string, compared with psql', () => {
   let bin: string
   let primary: DebianPostgres
   let standby: DebianPostgres
@@ -136,7 +137,7 @@ describe('a connection string, beside psql', () => {
     })
   }
 
-  it('trusts the authorities of Node with sslrootcert=system, and verifies the name', async () => {
+  it("trusts Node's CA certificates with sslrootcert=system, and verifies the name", async () => {
     const before = getCACertificates()
     setDefaultCACertificates([rootCertificate])
     try {
@@ -149,7 +150,7 @@ describe('a connection string, beside psql', () => {
   })
 
   // Postgres before version 17 cannot do this itself.
-  it('begins with the handshake of TLS with sslnegotiation=direct', async () => {
+  it('begins with the TLS handshake with sslnegotiation=direct', async () => {
     const protocols: unknown[] = []
     const terminator = createServer(
       { cert: chain, key: chainKey, ALPNProtocols: ['postgresql'] },
@@ -165,7 +166,7 @@ describe('a connection string, beside psql', () => {
     expect(protocols).to.deep.equal(['postgresql'])
   })
 
-  it('leads the replica to a standby, with the login and the TLS of the primary', async () => {
+  it("connects the read replica pool to a standby, with the primary's login and TLS settings", async () => {
     const url = fill('URL?sslmode=verify-full&sslrootcert=DIR/root.pem')
     for (const role of ['standby', 'read-only', 'prefer-standby']) {
       const readUrl = fill(`postgres://localhost:PORT,localhost:STANDBY?target_session_attrs=${role}`)

@@ -65,7 +65,7 @@ describe('Python as client', () => {
     for (const encoding of ['latin-1', 'utf-8']) {
       const [[right] = []] = await ask('basic', node.proxy, 'büro', 'grün:1', encoding)
       const [[wrong] = []] = await ask('basic', node.proxy, 'büro', 'grun:1', encoding)
-      // Nothing listens behind the API: who gets past the plugin is told so.
+      // Nothing listens behind the API, so a request that passes the plugin gets an upstream error.
       expect([right, wrong], encoding).deep.equal([502, 403])
     }
   })

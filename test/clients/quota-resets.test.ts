@@ -11,7 +11,7 @@ import { requireProgram } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
 import { eventually, until } from '../support/wait.ts'
 
-/** Each configuration has room for six requests. */
+/** Each configuration allows six requests. */
 const plugins: Readonly<Record<string, (policy: string) => JsonObject>> = {
   'rate-limiting': (policy) => ({ policy, year: 6 }),
   'rate-limiting-advanced': (strategy) => ({
@@ -99,7 +99,7 @@ describe('quotas on real nodes', () => {
   }
 
   for (const [policy, store] of Object.entries(stores))
-    it(`follow a reset, and restore a store that restarts empty, with ${policy}`, async () => {
+    it(`apply a reset of the counters, and restore a store that restarts empty, with ${policy}`, async () => {
       const addRoute = async (route: string, name: string, config: JsonObject) => {
         await node.askGateway('POST', '/services/shop/routes', { name: route, paths: [`/${route}/`] })
         const { status, text } = await node.askGateway('POST', `/routes/${route}/plugins`, { name, config })

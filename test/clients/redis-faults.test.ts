@@ -49,11 +49,13 @@ const runs = fc.record({
 })
 type Run = typeof runs extends fc.Arbitrary<infer T> ? T : never
 
-/** A Redis with a dump file, behind a network that can lose the next script with a debt, or its reply. */
+/**
+ * A Redis with a dump file, behind a network that can lose the next script with pending counts, or its reply.
+ */
 class FaultyRedis {
   client!: Redis
   link!: TcpProxy
-  /** The next script with a debt fails after this many commands. */
+  /** The next script with pending counts fails after this many commands. */
   failsAfter: number | undefined
   loses: 'lost request' | 'lost reply' | undefined
   #server: ServerProcess | undefined
@@ -178,7 +180,7 @@ async function expectExact(program: string, { shape, mayRunAll, steps, seed }: R
   const key = `quota:{ada}:${shape === 'sizes' ? tenYears : 'year'}`
   const stored = async () =>
     Number(await (shape === 'sizes' ? redis.client.hget(key, 'current') : redis.client.get(key)))
-  /** A read takes along what the worker owes. It fails until the worker has reconnected. */
+  /** A read also sends the worker's pending counts. It fails until the worker has reconnected. */
   const readAll = async (who?: string) => {
     for (const worker of workers)
       await eventually(async () => {
@@ -194,7 +196,8 @@ async function expectExact(program: string, { shape, mayRunAll, steps, seed }: R
     if (one.kind === 'delete' || one.kind === 'flush') {
       await (one.kind === 'flush' ? redis.client.flushall() : redis.client.del(key))
       used = 0
-      // The nodes do not look at this caller, and the dump never has an older state than this reset.
+      // The nodes do not read the counts of this caller, and the dump never has an older state than this
+      // reset.
       await readAll('bob')
       await redis.client.save()
       continue

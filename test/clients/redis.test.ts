@@ -44,7 +44,7 @@ async function countsIn(client: Redis) {
   return Promise.all((await counterKeysIn(client)).map((key) => client.get(key)))
 }
 
-/** Leads each new connection to the present `target`, and leaves the others open. */
+/** Forwards each new connection to the current `target`, and leaves the others open. */
 class SwitchedAddress {
   target = 0
   readonly #server = createServer((socket) =>
@@ -66,7 +66,7 @@ class SwitchedAddress {
   }
 }
 
-describe('policy redis', () => {
+describe('rate limits with policy redis', () => {
   let program: string
   let server: ServerProcess
   let redis: Redis
@@ -124,11 +124,11 @@ describe('policy redis', () => {
       const answers = await Promise.all(Array.from({ length: 200 }, (_, i) => get(i % 2)))
       expect(answers.filter(({ status }) => status === 200)).length(50)
       expect(told(await get(0))).deep.equal([429, '0'])
-      // Refused requests are not counted.
+      // Rejected requests are not counted.
       expect(await countsIn(redis)).deep.equal(['50', '50'])
     })
 
-    it('continues the counters of Kong, in its keys', async () => {
+    it("continues Kong's counters, under Kong's Redis keys", async () => {
       const [row] = await add('rate-limiting', { hour: 5, day: 10 })
       const key = `ratelimit:${row?.route}:${nowhere}:127.0.0.1:${hourStart}:hour`
       await redis.multi().incr(key).incr(key).incr(key).expire(key, 3600).exec()
@@ -142,7 +142,7 @@ describe('policy redis', () => {
       expect(told(await get(1))).deep.equal([429, '0'])
     })
 
-    it('keeps counters for as long as their window, and for calls that are on their way at its end', async () => {
+    it('keeps counters for as long as their window, and for calls that are in flight when it ends', async () => {
       await add('rate-limiting', { minute: 2, month: 5 })
       await get(0)
       const ttlOf = async (period: string) => redis.ttl((await redis.keys(`*:${period}`))[0] as string)
@@ -150,7 +150,7 @@ describe('policy redis', () => {
       expect(await ttlOf('month')).within(31 * 86_400 - 28, 31 * 86_400 + 2)
     })
 
-    it('lets a key expire that an operator has set by hand', async () => {
+    it('sets an expiry on a key that an operator has created by hand', async () => {
       const [row] = await add('rate-limiting', { hour: 5 })
       const key = `ratelimit:${row?.route}:${nowhere}:127.0.0.1:${hourStart}:hour`
       await redis.set(key, 2)
@@ -158,14 +158,14 @@ describe('policy redis', () => {
       expect(await redis.ttl(key)).within(3570, 3602)
     })
 
-    it('begins anew in the next window', async () => {
+    it('starts counting from zero in the next window', async () => {
       await add('rate-limiting', { hour: 1 })
       expect([(await get(0)).status, (await get(0)).status]).deep.equal([200, 429])
       clock.advance(hourStart + 3_600_000 - now)
       expect([(await get(1)).status, (await get(0)).status]).deep.equal([200, 429])
     })
 
-    it('counts headers as Kong does', async () => {
+    it('counts by header value as Kong does', async () => {
       const [row] = await add('rate-limiting', { hour: 5, limit_by: 'header', header_name: 'X-Who' })
       await get(0, 'X-Who', 'bob')
       expect(await counterKeysIn(redis)).deep.equal([
@@ -173,7 +173,7 @@ describe('policy redis', () => {
       ])
     })
 
-    it('decides in memory with sync_rate, and tells the others at that interval', async () => {
+    it('decides in memory with sync_rate, and shares its counts with other nodes at that interval', async () => {
       await add('rate-limiting', { hour: 4, sync_rate: 5 })
       for (const left of ['3', '2', '1']) expect(told(await get(0))).deep.equal([200, left])
       // Only its first request has waited for Redis.
@@ -197,7 +197,7 @@ describe('policy redis', () => {
       expect(await countsOf('minute')).deep.equal(['80', '80'])
     })
 
-    it('passes a steady client within its limit for each second, with sync_rate', async () => {
+    it('admits a steady client that stays within its per-second limit, with sync_rate', async () => {
       await add('rate-limiting', { second: 10, sync_rate: 1 })
       for (let i = 0; i < 80; i++) {
         expect((await get(0)).status).equal(200)
@@ -213,7 +213,7 @@ describe('policy redis', () => {
       const startRedis = () =>
         ServerProcess.start(program, (port) => ['--port', `${port}`, '--save', '', '--bind', '127.0.0.1'])
 
-      it('grants what its headers promise after a limit has got a longer period', async () => {
+      it('grants the remaining quota that its headers report after a limit has got a longer period', async () => {
         const [row] = await limit({ second: 1000 })
         expect(await passedOf(30, 0)).equal(30)
         nodes[0]?.setup.remove('plugins', row as Row)
@@ -226,7 +226,7 @@ describe('policy redis', () => {
       })
 
       for (const sync_rate of [-1, 0.1])
-        it(`frees a client whose keys are deleted, with sync_rate ${sync_rate}`, async () => {
+        it(`unblocks a client whose keys are deleted, with sync_rate ${sync_rate}`, async () => {
           await limit({ hour: 3, sync_rate })
           expect(await passedOf(5, 0)).equal(3)
           await redis.del(await redis.keys('*'))
@@ -234,7 +234,7 @@ describe('policy redis', () => {
           expect(await passedOf(5, 0)).equal(3)
         })
 
-      it('takes deleted keys for a reset after it has closed an idle connection', async () => {
+      it('treats deleted keys as a reset after it has closed an idle connection', async () => {
         await limit({ hour: 3 })
         expect(await passedOf(5, 0)).equal(3)
         clock.advance(120_000)
@@ -250,7 +250,7 @@ describe('policy redis', () => {
         expect(await passedOf(10, 0)).equal(3)
       })
 
-      it('grants no limit twice after Redis has restarted empty', async () => {
+      it('does not grant a quota twice after Redis has restarted empty', async () => {
         await using servers = new AsyncDisposableStack()
         const first = servers.adopt(await startRedis(), (made) => made.stop())
         await limit({ hour: 10, limit_by: 'header', header_name: 'X-Who', redis: { port: first.port } })
@@ -270,7 +270,7 @@ describe('policy redis', () => {
         expect(await passedOf(4, 0)).equal(4)
         const [marker = ''] = await redis.keys('*:troop:node:*')
         const loseAfter = async (idleMs: number) => {
-          // The node would give up a connection whose reply is still on its way, and then not replace it.
+          // The node would drop a connection whose reply is still on its way, and then not replace it.
           await until(() => !clock.hasTimerIn(timeoutMs))
           clock.advance(idleMs)
           const counters = await redis.keys('*:hour')
@@ -289,7 +289,7 @@ describe('policy redis', () => {
         expect(await countsIn(redis)).deep.equal([])
       })
 
-      it('keeps a flush that coincides with a lost connection', async () => {
+      it('honours a Redis flush that coincides with a lost connection', async () => {
         await limit({ hour: 3 })
         expect(await passedOf(5, 0)).equal(3)
         await redis.multi().flushall().call('CLIENT', 'KILL', 'TYPE', 'normal').exec()
@@ -307,7 +307,7 @@ describe('policy redis', () => {
         await redis.call('ACL', 'DELUSER', 'narrow')
       })
 
-      it('names a missing command, and writes the counts once the user has it', async () => {
+      it('reports a command that the Redis user may not run, and writes the counts once it is allowed', async () => {
         await redis.call('ACL', 'SETUSER', 'lacking', 'on', '>secret', '~*', '+@all', '-expire')
         await limit({ hour: 10, redis: { username: 'lacking', password: 'secret' } })
         expect(await passedOf(5, 0)).equal(5)
@@ -318,7 +318,7 @@ describe('policy redis', () => {
         await redis.call('ACL', 'DELUSER', 'lacking')
       })
 
-      it('restores the counts if the marker is missing on a new connection, without INFO', async () => {
+      it('restores the counts if the marker key is missing on a new connection, without INFO', async () => {
         await redis.call('ACL', 'SETUSER', 'counter', 'on', '>secret', '~*', '+@all', '-info')
         await limit({ hour: 10, redis: { username: 'counter', password: 'secret' } })
         expect([await passedOf(6, 1), await passedOf(1, 0)]).deep.equal([6, 1])
@@ -339,15 +339,15 @@ describe('policy redis', () => {
     return Promise.all(requests.map((request) => count(run, request, true)))
   }
 
-  it('counts early and late calls in sliding windows as the model does', () =>
+  it('counts early and late calls in sliding windows as the reference model does', () =>
     expectWindowAgreement(countingAt(countWindowsInRedis('ratelimit'))))
 
-  it('counts early and late calls in periods as the model does', () =>
+  it('counts early and late calls in periods as the reference model does', () =>
     expectPeriodAgreement(
       countingAt(countPeriodsInRedis('quota', (_, start, period) => `${start}:${period}`, clock)),
     ))
 
-  it('raises the counts of periods and of sliding windows to their floors', async () => {
+  it('raises the counts of periods and of sliding windows to their known lower bounds', async () => {
     const run: RunScript = (script, keys, ask) =>
       redis.eval(script, keys.length, ...keys, JSON.stringify(ask)) as never
     const countPeriods = countPeriodsInRedis('quota', (_, start, period) => `${start}:${period}`, clock)
@@ -355,7 +355,7 @@ describe('policy redis', () => {
     await expectLowerBoundsApplied((request) => countWindowsInRedis('ratelimit')(run, request, true), 'sizes')
   })
 
-  it('passes numbers to commands as text, since Redis 7.2.4 turns round ones into exponents', async () => {
+  it('passes numbers to commands as strings, since Redis 7.2.4 turns round numbers into exponents', async () => {
     const strict = `local real = redis
       local redis = {pcall = function(...)
         for _, value in ipairs({...}) do assert(type(value) == 'string', 'got a number') end
@@ -386,7 +386,7 @@ describe('policy redis', () => {
     }
   })
 
-  it('frees a client of response-ratelimiting whose keys are deleted', async () => {
+  it('unblocks a client of response-ratelimiting whose keys are deleted', async () => {
     await add('response-ratelimiting', {
       limits: { video: { hour: 2 } },
       fault_tolerant: true,
@@ -402,12 +402,12 @@ describe('policy redis', () => {
     expect((await get(0)).status).equal(200)
   })
 
-  it('takes a timeout of 0 for the default', async () => {
+  it('treats a timeout of 0 as the default timeout', async () => {
     await add('rate-limiting', { hour: 20, redis: { timeout: 0 } })
     for (let left = 19; left > 7; left--) expect(told(await get(0))).deep.equal([200, `${left}`])
   })
 
-  it('logs the reason of the server for a database that it lacks, and counts in no other', async () => {
+  it("logs the server's error for a database number that does not exist, and counts in no other database", async () => {
     await add('rate-limiting', { hour: 1, redis: { database: 99 } })
     expect(told(await get(0))).deep.equal([500, undefined])
     expect(describeError(nodes[0]?.gateway.lines[0]?.fields.error)).contain('DB index is out of range')
@@ -431,7 +431,7 @@ describe('policy redis', () => {
     expect(statuses).deep.equal([200, 200, 200, 429])
   })
 
-  describe('with a server of its own', () => {
+  describe('with a dedicated Redis server', () => {
     let dir: string
     let own: ServerProcess
     let client: Redis
@@ -461,7 +461,7 @@ describe('policy redis', () => {
       expect(await countsIn(redis)).deep.equal(['2'])
     })
 
-    it('restores the counts of an older replica although the former primary keeps its connections', async () => {
+    it('restores the counts of an older replica although the previous primary keeps its connections', async () => {
       await start()
       using address = await SwitchedAddress.to(own.port)
       const { port } = address
@@ -487,7 +487,7 @@ describe('policy redis', () => {
       expect(await countsIn(redis)).deep.equal(['5'])
     })
 
-    it('keeps a reset although the address has led to an empty replica for a while', async () => {
+    it('preserves a reset although the address has pointed to an empty replica for a while', async () => {
       await start('--replicaof', '127.0.0.1', `${await freePort()}`)
       using address = await SwitchedAddress.to(server.port)
       await addTo(0, 'rate-limiting', { hour: 5, redis: { port: address.port } })
@@ -516,7 +516,7 @@ describe('policy redis', () => {
       expect([(await get(0)).status, (await get(0)).status]).deep.equal([200, 200])
     })
 
-    it('does not connect for each request while the address leads to a replica', async () => {
+    it('does not connect for each request while the address points to a replica', async () => {
       await start('--replicaof', '127.0.0.1', `${server.port}`)
       const connections = async () =>
         Number(/total_connections_received:(\d+)/.exec(await client.info())?.[1])
@@ -538,7 +538,7 @@ describe('policy redis', () => {
       const answers = await Promise.all(Array.from({ length: 60 }, (_, i) => get(i % 2)))
       expect(answers.filter(({ status }) => status === 200)).length(15)
       const counts = await countsIn(client)
-      // The second minute has taken back what the hour refused.
+      // In the second minute, the minute counter was refunded the requests that the hourly limit rejected.
       expect(counts).members(['5', '15', '20'])
     })
   })
@@ -559,7 +559,7 @@ describe('policy redis', () => {
         await proxy.stop()
       })
 
-    it('counts on each node, or refuses requests without fault_tolerant, until Redis is back', async () => {
+    it('counts on each node, or rejects requests without fault_tolerant, until Redis is back', async () => {
       const proxy = await TcpProxy.to('127.0.0.1', server.port)
       const config = { hour: 1000, redis: { port: proxy.port, timeout: 1000 } }
       await addTo(0, 'rate-limiting', { ...config, fault_tolerant: true })
@@ -609,7 +609,7 @@ describe('policy redis', () => {
       [true, 200, '2'],
       [false, 500, '1'],
     ] as const)
-      it(`settles a request that got ${status} by the reply that comes after its timeout`, async () => {
+      it(`corrects the count of a request that got ${status} when Redis replies after the timeout`, async () => {
         await add('rate-limiting', { hour: 20, fault_tolerant, redis: { timeout: 1000 } })
         await get(0)
         const scripts = async () =>
@@ -626,7 +626,7 @@ describe('policy redis', () => {
         expect(await countsIn(redis)).deep.equal([count])
       })
 
-    it('logs why', async () => {
+    it('logs why Redis is unavailable', async () => {
       await add('rate-limiting', { hour: 1, redis: { port: await freePort() } })
       expect(told(await get(0))).deep.equal([500, undefined])
       const [line] = nodes[0]?.gateway.lines ?? []

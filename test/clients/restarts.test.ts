@@ -78,14 +78,14 @@ describe('a restart with Postgres', () => {
     ['SIGTERM', 'key-398'],
     ['SIGKILL', 'key-396'],
   ] as const) {
-    it(`keeps the copy after ${signal}, and refuses a key that was revoked meanwhile`, async () => {
+    it(`keeps the local copy after ${signal}, and rejects a key that was revoked meanwhile`, async () => {
       expect(await restart(() => revoke(key), expectRevoked(key), signal)).to.equal('kept')
       expect(node.output).to.not.match(/full reload|serves from its local copy/)
       expect((await node.askGateway('GET', '/metrics')).text).to.match(/log_loads_total\{reason="start"\} 1/)
     })
   }
 
-  it('keeps the copy under another address, name and Postgres user', async () => {
+  it('keeps the local copy after a change of address, name and Postgres user', async () => {
     const move = async () => {
       await cluster.sql(`create role deputy login password 'secret' in role gateway`)
       await cluster.sql('alter role deputy set role gateway')
@@ -99,7 +99,7 @@ describe('a restart with Postgres', () => {
     expect(await restart(move, expectRevoked('key-394'))).to.equal('kept')
   })
 
-  it('serves the routes and keys of Postgres after edits that bypassed the log', async () => {
+  it('serves the routes and keys of Postgres after edits that bypassed the change log', async () => {
     const edit = async () => {
       await cluster.sql(withoutEvents(routes, `update ${routes} set paths = '["/shop", "/store"]'`))
       await cluster.sql(withoutEvents(keys, `update ${keys} set key = 'other' where key = 'key-392'`))
@@ -112,13 +112,13 @@ describe('a restart with Postgres', () => {
   })
 
   for (const [table, text] of Object.entries({ routes: '"/shop"', keys: '"key-390"' })) {
-    it(`fills a new copy if a page of ${table} is damaged`, async () => {
+    it(`fills a new local copy if a page of ${table} is damaged`, async () => {
       const served = async () => expect(await statusOf('key-390')).to.equal(200)
       expect(await restart(() => damagePageWith(text), served)).to.equal('filled')
     })
   }
 
-  it('fills a new copy instead of applying a long backlog', async () => {
+  it('fills a new local copy instead of applying a long backlog', async () => {
     const churn = () =>
       cluster.sql(`do $$ begin for i in 1..130 loop
         update gateway_consumers set custom_id = i || username; commit;
@@ -127,12 +127,12 @@ describe('a restart with Postgres', () => {
     expect(node.output).to.not.include('"reason":"local-copy"')
   })
 
-  it('fills a new copy if the start migrates a plugin', async () => {
+  it('fills a new local copy if the start migrates a plugin', async () => {
     const add = () => configure({ custom_plugins: [join(root, 'test/support/plugins/api-badges.ts')] })
     expect(await restart(add)).to.equal('filled')
   })
 
-  it('leaves no deleted consumer in the copy of a node that was stopped during an erasure', async () => {
+  it('leaves no deleted consumer in the local copy of a node that was stopped during an erasure', async () => {
     const erase = async () => {
       await cluster.sql(`delete from gateway_consumers where username = 'caller-388'`)
       await writeFile(join(node.dir, 'step.sql'), erasureStep(2))
@@ -144,7 +144,7 @@ describe('a restart with Postgres', () => {
     expect(await filesWith('caller-386')).to.not.deep.equal([])
   })
 
-  it('seals a new copy if the keyring was activated meanwhile, and keeps that one', async () => {
+  it('creates an encrypted local copy if the keyring was activated meanwhile, and keeps that copy at the next restart', async () => {
     const key = testKey('first')
     const activate = async () => {
       await configure({ keyring_keys: [key.text] })

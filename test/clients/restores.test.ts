@@ -1,5 +1,5 @@
 // Restores by Postgres' own programs under three running nodes. Each restore stops before the rows of the
-// plugins, when the log and the keys are there and the guards are not.
+// plugins, when the log and the keys are there and the security plugins are not.
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -82,7 +82,8 @@ describe('restores under running nodes', () => {
   for (const [name, way] of Object.entries(ways)) {
     it(`admits the right callers during ${name} and a restart, and counts every node afterwards`, async () => {
       const [restarted, ...running] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess]
-      // The dump has the nodes' position, so no stamp tells the half-filled tables from the whole ones.
+      // The dump has the nodes' log position, so the stamp (position and digest) cannot distinguish
+      // half-filled tables from complete ones.
       await cluster.client('pg_dump', '-F', 'format' in way ? way.format : 'custom', '-f', dump(), 'gateway')
       const statuses = await cluster.underTraffic(running, async () => {
         if (!('isInPlace' in way)) await cluster.loseDatabase()
@@ -103,7 +104,7 @@ describe('restores under running nodes', () => {
     })
   }
 
-  it('lets a new node wait for the restore, and reports the changes that the dump lacks until the report is removed', async () => {
+  it('makes a new node wait for the restore, and reports the changes that the dump lacks until the report is removed', async () => {
     const [writer, stopped] = cluster.nodes as [NodeProcess, NodeProcess]
     await cluster.client('pg_dump', '-F', 'custom', '-f', dump(), 'gateway')
     expect((await writer.askGateway('DELETE', '/consumers/caller-398/key-auth/key-398')).status).to.equal(204)
@@ -133,7 +134,7 @@ describe('restores under running nodes', () => {
     expect(await copiesSetAside(stopped)).to.have.length(before.length + 1)
   })
 
-  it('sets the copy aside after a restore that has the whole log, but lacks the rows of a table', async () => {
+  it('sets the local copy aside after a restore that has the complete change log, but lacks the rows of a table', async () => {
     const [node] = cluster.nodes as [NodeProcess]
     const before = await copiesSetAside(node)
     const withoutPlugins = ['--exclude-table-data', 'gateway_plugins']

@@ -190,7 +190,7 @@ async function openWebSocket(port: number, headers = {}): Promise<WebSocket> {
 }
 
 /**
- * Sends a message and closes the WebSocket. Returns the answer, or undefined if the connection ends without
+ * Sends a message and closes the WebSocket. Returns the echo, or undefined if the connection ends without
  * one.
  */
 async function lastEcho(socket: WebSocket): Promise<string | undefined> {

@@ -12,7 +12,7 @@ import { eventually } from '../support/wait.ts'
 
 const limit = 20
 
-describe('the counts of real nodes', () => {
+describe('rate limit counters of real nodes', () => {
   const resources = new AsyncDisposableStack()
   let group: NodeGroup
   let redis: JsonObject
@@ -75,7 +75,7 @@ describe('the counts of real nodes', () => {
         expect(await passedOf(100, path, [node, released])).equal(limit)
       })
 
-    it(`let ${plugin} grant no limit twice after Postgres was locked`, async () => {
+    it(`let ${plugin} grant no quota twice after Postgres was locked`, async () => {
       const path = await addRoute(`locked-${plugin}`, plugin, configOf('cluster'))
       await group.database.query('delete from ratelimiting_metrics')
       const other = openDatabase(group.database, { poolSize: 1 })

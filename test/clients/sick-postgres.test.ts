@@ -1,4 +1,4 @@
-// Postgres falls ill in one way after another, under three nodes with complete copies, cold caches and
+// Postgres fails in one way after another, under three nodes with complete local copies, cold caches and
 // traffic.
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -18,7 +18,7 @@ function expectAllKeys(exported: string): void {
 }
 
 for (const isPooled of [false, true]) {
-  describe(`nodes on a sick Postgres${isPooled ? ' behind PgBouncer' : ''}`, () => {
+  describe(`nodes on an unhealthy Postgres${isPooled ? ' behind PgBouncer' : ''}`, () => {
     let cluster: KeyedCluster
     let nodes: [NodeProcess, NodeProcess, NodeProcess]
     const revoked: string[] = []
@@ -73,7 +73,7 @@ for (const isPooled of [false, true]) {
       expectAllKeys(stdout)
     }
 
-    /** Calls the code of that command in this process, which costs a fifth. */
+    /** Calls the code of that command in this process, which costs a fifth as much as a new process. */
     async function expectWholeCopy({ dir, configPath }: NodeProcess): Promise<void> {
       const { copyDir } = workingDirAt(join(dir, 'work'))
       expectAllKeys((await exportWholeCopy(copyDir, await loadConfig({ path: configPath }))).text)
@@ -102,7 +102,8 @@ for (const isPooled of [false, true]) {
     async function lookupsFail(reason: string): Promise<void> {
       const line = new RegExp(`${reason}.*lookup not answered by the datastore`)
       for (const node of nodes) {
-        // A node that has read the table since the last purge would answer from its copy alone.
+        // A node that has read the table since the last purge would serve the lookup from its local copy
+        // alone.
         await node.ask('DELETE', '/cache')
         await until(async () => {
           await expectServing(node)
@@ -121,7 +122,7 @@ for (const isPooled of [false, true]) {
       }
     }
 
-    it('serves every caller beside a damaged table of keys, also after restarts', () =>
+    it('serves every caller although the table of keys is damaged, also after restarts', () =>
       underTraffic(async () => {
         await using repairs = new AsyncDisposableStack()
         repairs.defer(await cluster.damage(keys))
@@ -143,7 +144,7 @@ for (const isPooled of [false, true]) {
         await Promise.all(nodes.map(expectRightCallers))
       }, nodes.slice(1)))
 
-    it('serves every caller beside a locked table', () =>
+    it('serves every caller while a table is locked', () =>
       underTraffic(async () => {
         await using _lock = await cluster.hold(`lock table ${keys}`)
         for (const node of nodes) await until(async () => (await cluster.conditionOf(node)) === 'locked')
@@ -183,7 +184,7 @@ for (const isPooled of [false, true]) {
         await Promise.all(nodes.map(expectServing))
       }))
 
-    it('names a changed password, and serves every caller once the connections have ended', () =>
+    it('reports a changed Postgres password, and serves every caller once the connections have closed', () =>
       underTraffic(async () => {
         const status = async () => (await cluster.troop(nodes[0], 'status')).stdout
         // Each call starts a process.
@@ -202,7 +203,7 @@ for (const isPooled of [false, true]) {
         await until(async () => !(await status()).includes('refused the login'), seldom)
       }))
 
-    it('takes writes after a dump, and serves that dump after its restore under writes', () =>
+    it('accepts writes after a dump, and serves that dump after its restore during concurrent writes', () =>
       underTraffic(async () => {
         const dump = join(nodes[0].dir, 'dump')
         await change('POST', '/consumers/caller-0/key-auth', { key: 'dumped' })

@@ -142,7 +142,7 @@ describe('receivers of spans', () => {
       expect(outcomes).deep.equal(['9 false', '9 true', '12 true', '12 true'])
     })
 
-    it('gets a short trace of B3 that is debugged', async () => {
+    it('gets a trace with a short B3 trace id and the debug flag', async () => {
       const traceId = await send('/orders', { b3: `${'d'.repeat(16)}-${callerId}-d` })
       const [server, attempt] = await collector.waitFor(traceId.padStart(32, '0'), 2)
       expect(server).include({ parentSpanId: callerId })

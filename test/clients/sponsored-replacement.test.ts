@@ -18,7 +18,7 @@ import { until } from '../support/wait.ts'
 const draining = { stop_on_sigterm: 'quit', proxy: { drain_delay: '1h' } }
 
 describe('data planes behind HAProxy during a Postgres outage', () => {
-  it('are replaced by empty ones without a failed request, and a later revocation counts those', async function () {
+  it('are replaced by empty data planes without a failed request, and a later revocation counts the new ones', async function () {
     const program = requireProgram(this, 'haproxy')
     await using resources = new AsyncDisposableStack()
     const server = resources.adopt(await testServer(), (made) => made.remove())
@@ -73,7 +73,7 @@ describe('data planes behind HAProxy during a Postgres outage', () => {
     await untilCurrent(controlPlane, 4)
     const { headers } = await controlPlane.askGateway('DELETE', '/key-auths/revoked')
     expect(await statuses()).to.deep.equal([401, 401, 401])
-    // The former data planes could not announce their leave, so they count until they expire.
+    // The previous data planes could not announce their leave, so they count until they expire.
     expect(headers.get('x-troop-applied')).to.equal('4/7')
     expect(headers.get('x-troop-lagging')?.split(/, */)).to.have.members(
       await Promise.all(former.map(nameOf)),

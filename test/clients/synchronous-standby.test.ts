@@ -1,4 +1,4 @@
-// Two real nodes on a primary whose synchronous standby is away.
+// Two real nodes on a primary whose synchronous standby is unreachable.
 import { expect } from 'chai'
 import { NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import { untilAllNodesCounted } from '../support/node/recovery.ts'
@@ -65,7 +65,7 @@ describe('nodes on a primary with a synchronous standby', () => {
     return response
   }
 
-  it('log other warnings of Postgres, and answer as usual', async () => {
+  it('log other Postgres warnings, and respond normally', async () => {
     await primary.query(`
       create function grumble() returns trigger language plpgsql as $$ begin raise warning 'grumble'; return null; end $$;
       create constraint trigger grumble after insert on gateway_services deferrable initially deferred
@@ -79,7 +79,7 @@ describe('nodes on a primary with a synchronous standby', () => {
     await node.logged(/grumble.*Postgres warns during a write/)
   })
 
-  it('answer 503 if Postgres gives up its wait, and deliver the change', async () => {
+  it('respond with 503 if Postgres stops waiting for the standby, and still propagate the change', async () => {
     await standby.stop()
     const { status, text } = await withCancelledWait(
       node.askGateway('DELETE', '/consumers/ann/key-auth/lost-key'),
@@ -92,7 +92,7 @@ describe('nodes on a primary with a synchronous standby', () => {
     expect(node.output).not.to.include('lost-key')
   })
 
-  it('confirm no write that finds nothing to change', async () => {
+  it('do not confirm a repeated write that finds nothing to change while the standby is unreachable', async () => {
     const undo = () => node.askGateway('POST', '/config/undo', { position, allow_opening: true })
     for (const write of [
       undo,

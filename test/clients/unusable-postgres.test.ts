@@ -1,5 +1,5 @@
-// Postgres answers, but takes no registration or has lost everything. Nodes start from their copies, and say
-// why.
+// Postgres responds, but rejects registrations or has lost all data. Nodes start from their local copies, and
+// report why.
 import { randomUUID } from 'node:crypto'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -64,7 +64,7 @@ describe('nodes on a Postgres that cannot be used', () => {
     },
   }
 
-  it('starts from its copy if Postgres can count the services, but has lost their long values', async () => {
+  it('starts from its local copy if Postgres can count the services, but has lost their long values', async () => {
     const tags = Array.from({ length: 400 }, () => randomUUID())
     expect((await node.askGateway('PATCH', '/services/shop', { tags })).status).to.equal(200)
     await cluster.settled()
@@ -84,7 +84,7 @@ describe('nodes on a Postgres that cannot be used', () => {
   })
 
   for (const [name, { begin, end, says }] of Object.entries(faults)) {
-    it(`starts from its copy and serves every caller while Postgres ${name}`, async () => {
+    it(`starts from its local copy and serves every caller while Postgres ${name}`, async () => {
       await cluster.kill(node)
       await begin()
       try {
@@ -99,7 +99,7 @@ describe('nodes on a Postgres that cannot be used', () => {
     })
   }
 
-  it('pauses instead of leaving while Postgres is read-only, so that a restart works', async () => {
+  it('pauses its registration instead of leaving the cluster while Postgres is read-only, so that a restart works', async () => {
     await faults['is read-only'].begin()
     try {
       node.signal('SIGTERM')
@@ -116,7 +116,7 @@ describe('nodes on a Postgres that cannot be used', () => {
     await cluster.settled()
   })
 
-  it('refuses a start with the name of an empty database, and keeps the copy', async () => {
+  it('fails to start if it is configured with an empty database, and keeps its local copy', async () => {
     await cluster.postgres.query('create database typo owner gateway')
     await cluster.kill(node)
     const login = { host: '127.0.0.1', port: cluster.postgres.port, user: 'gateway', password: 'secret' }
@@ -128,7 +128,7 @@ describe('nodes on a Postgres that cannot be used', () => {
     await node.configure({})
   })
 
-  it('serves on after the database is emptied and every node is killed, also beside a new node', async () => {
+  it('keeps serving after the database is emptied and every node is killed, also next to a new node', async () => {
     await cluster.loseDatabase()
     await Promise.all(cluster.nodes.map((one) => cluster.kill(one)))
     await Promise.all(cluster.nodes.map((one) => one.launch()))
@@ -137,7 +137,7 @@ describe('nodes on a Postgres that cannot be used', () => {
     const { stdout } = await cluster.troop(node, 'status')
     expect(stdout).to.include('has no tables of troop').and.include('troop migrations up')
 
-    // A new pod has no copy, so it creates the tables.
+    // A new pod has no local copy, so it creates the tables.
     const added = await cluster.addNode()
     await added.launch()
     expect(await cluster.write(added)).to.equal('503 nowhere')
@@ -152,7 +152,7 @@ describe('nodes on a Postgres that cannot be used', () => {
     }
   })
 
-  it('goes to the empty database when a person agrees, and sets the copy aside', async () => {
+  it('switches to the empty database once an operator confirms, and sets its local copy aside', async () => {
     expect((await cluster.troop(node, 'migrations', 'up')).code).to.equal(0)
     await cluster.settled()
     for (const one of cluster.nodes) expect((await one.call('/shop')).status).to.equal(404)
@@ -162,7 +162,7 @@ describe('nodes on a Postgres that cannot be used', () => {
     expect(stdout).to.include('key-399').and.include('/shop')
   })
 
-  it('starts on a datastore that a person has reset', async () => {
+  it('starts on a datastore that an operator has reset', async () => {
     await Promise.all(cluster.nodes.map((one) => cluster.kill(one)))
     expect((await cluster.troop(node, 'migrations', 'reset', '--yes')).code).to.equal(0)
     await Promise.all(cluster.nodes.map((one) => one.launch()))

@@ -1,4 +1,4 @@
-// Follows docs/guides/vault.md with the real Vault: a server in its mode for development, and its agent.
+// Follows docs/guides/vault.md with the real Vault: a server in development mode, and its agent.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -52,7 +52,7 @@ describe("Vault's agent, as in the guide", () => {
   })
   after(() => resources.release())
 
-  /** Resolves once the program has printed `ready`, with a function that ends it. */
+  /** Resolves once the program has printed `ready`, with a function that stops it. */
   async function launch(command: string, variables: NodeJS.ProcessEnv, ready: RegExp) {
     const child = spawn('bash', ['-c', `exec 2>&1; exec ${command}`], { cwd: dir, env: variables })
     const closed = once(child, 'close')
@@ -100,7 +100,7 @@ describe("Vault's agent, as in the guide", () => {
   const stored = async () => fingerprintOf(await readFile(join(dir, 'api.crt'), 'utf8'))
   const presented = () => presentedFingerprint(node.tlsPort, 'api.example.com')
 
-  it('renews a certificate under traffic, and no handshake fails or gets another one', async () => {
+  it('renews a certificate under traffic, and no handshake fails or gets a wrong certificate', async () => {
     const expected = [await stored()]
     const seen = [await presented()]
     let isRenewing = true

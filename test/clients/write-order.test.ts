@@ -15,7 +15,7 @@ import { requireProgram } from '../support/programs/program.ts'
 import { until } from '../support/wait.ts'
 
 type Method = 'POST' | 'PUT' | 'PATCH' | 'DELETE'
-/** `hasty` has a short `query_timeout`, and `nginx` leads to `one`. */
+/** `hasty` has a short `query_timeout`, and `nginx` forwards to `one`. */
 type Node = 'one' | 'other' | 'hasty' | 'nginx'
 type Request = readonly [path: string, body?: JsonObject]
 
@@ -24,7 +24,7 @@ interface Entity {
   readonly key: string
 }
 
-/** One way to write an entity. Each write stores a label, by which the winner is known. */
+/** One way to write an entity. Each write stores a label, which identifies the write that won. */
 interface Api {
   readonly listener: 'gatewayAdmin' | 'admin'
   readonly methods: readonly Method[]
@@ -170,7 +170,7 @@ describe('a write that follows an abandoned one', () => {
     await until(async () => (await psql.query(locks, [keys])).rows.length > 0)
   }
 
-  /** Waits until the nodes respond promptly, and no transaction has moved for 600 ms. */
+  /** Waits until the nodes respond promptly, and no transaction has made progress for 600 ms. */
   async function untilStill(): Promise<void> {
     const moving = `select from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()
       and pid in (select pid from pg_locks where locktype = 'advisory' and granted)

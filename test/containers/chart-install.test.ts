@@ -102,7 +102,7 @@ describe('the Helm chart in a cluster', () => {
     await kubelet.during(plane.kubectl('rollout', 'status', `${kind}/${release}`))
   }
 
-  /** Has the API server check the manifests without storing them. `helm install --dry-run` checks less. */
+  /** Lets the API server check the manifests without storing them. `helm install --dry-run` checks less. */
   async function validate(values: JsonObject): Promise<string> {
     const path = join(sandbox.dir, 'manifests.yaml')
     const file = await writeJson(sandbox.dir, values)
@@ -110,7 +110,7 @@ describe('the Helm chart in a cluster', () => {
     return plane.kubectl('apply', '--dry-run=server', '--warnings-as-errors', '--filename', path)
   }
 
-  /** Waits until a Service leads to exactly the present pods. */
+  /** Waits until a Service routes to exactly the current pods. */
   async function servedByAllPods(service: string): Promise<void> {
     await servedBy(service, await podNames())
   }
@@ -189,7 +189,7 @@ describe('the Helm chart in a cluster', () => {
       expect(await plane.helm('get', 'manifest', 'troop')).to.not.include(' replicas:')
     })
 
-    it('moves to pods with volumes only while the old pods stay', async () => {
+    it('switches to pods with volumes only if the old pods are kept meanwhile', async () => {
       const values = {
         ...production,
         autoscaling: { enabled: true, minReplicas: 1 },
@@ -205,13 +205,13 @@ describe('the Helm chart in a cluster', () => {
     })
   })
 
-  it('gives valid manifests with its optional values', async () => {
+  it('renders valid manifests with its optional values', async () => {
     expect(await validate(everything))
       .to.include('horizontalpodautoscaler.autoscaling/trial-troop created')
       .and.include('configmap/trial-extra created')
   })
 
-  it('gives valid manifests for a control plane, and for data planes with volumes', async () => {
+  it('renders valid manifests for a control plane, and for data planes with volumes', async () => {
     const linkService = { type: 'NodePort', nodePort: 30805, annotations: { a: 'b' } }
     const control = { ...production, role: 'control_plane', linkSecret: 'link', linkService }
     expect(await validate(control)).to.include('service/trial-troop-link created')
@@ -223,7 +223,7 @@ describe('the Helm chart in a cluster', () => {
       .and.not.include('trial-troop-node')
   })
 
-  it('is refused by this namespace with a weaker security context', async () => {
+  it('is rejected by the restricted namespace if its security context is weakened', async () => {
     const weak = { ...production, securityContext: { allowPrivilegeEscalation: true } }
     expect(await validate(weak).catch(String)).to.include('would violate PodSecurity "restricted')
   })

@@ -109,19 +109,19 @@ describe('the values of the Helm chart', () => {
     ],
   ]
   for (const [claim, values, message] of refusals) {
-    it(`refuse ${claim}`, async () => {
+    it(`reject ${claim}`, async () => {
       expect(await render(sandbox.dir, { replicaCount: 1, ...values }).catch(String)).to.match(message)
     })
   }
 
-  it('may be those of each example in the manual', async () => {
+  it('are accepted for each example in the manual', async () => {
     const page = await readFile(join(root, 'docs/reference/kubernetes.md'), 'utf8')
     const examples = [...page.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = '']) => parse(text))
     expect(examples).to.not.be.empty
     for (const values of examples) await render(sandbox.dir, { replicaCount: 1, ...values })
   })
 
-  it('give a pod the ranges of the zones, and the zone of its label if it has one', async () => {
+  it('give a pod the address ranges of the zones, and the zone of its label if it has one', async () => {
     const page = await readFile(join(root, 'docs/reference/kubernetes.md'), 'utf8')
     const values = parse(/### Zones.*?```yaml\n(.*?)```/s.exec(page)?.[1] ?? '')
     const comment = /# - name: TROOP_ZONE\n.*/.exec(await readFile(join(chart, 'values.yaml'), 'utf8'))?.[0]
@@ -176,7 +176,7 @@ describe('the values of the Helm chart', () => {
     expect([await reaching({}), await reaching({ readyOnly: true })]).to.deep.equal([['troop-admin'], []])
   })
 
-  it('give each role only its Services and ports', async () => {
+  it('give each role only its own Services and ports', async () => {
     const openIn = async (values: JsonObject) => {
       const objects = await render(sandbox.dir, values)
       const { ports } = objects.find(({ kind }) => kind === 'Deployment').spec.template.spec.containers[0]
@@ -189,7 +189,7 @@ describe('the values of the Helm chart', () => {
     expect(await openIn(dataPlane)).to.equal('troop-proxy troop-status http https status')
   })
 
-  it('take the authority of links from their Secret', async () => {
+  it("take the CA for control plane links from the links' Secret", async () => {
     const objects = await render(sandbox.dir, {
       ...controlPlane,
       replicaCount: 1,
@@ -201,7 +201,7 @@ describe('the values of the Helm chart', () => {
     expect(files[env.TROOP_CLUSTER_CA_CERT as string]).to.equal('authority')
   })
 
-  it('reach the image, the node ports, the sidecars and the disruption budget', async () => {
+  it('are applied to the image, the node ports, the sidecars and the disruption budget', async () => {
     const digest = `sha256:${'a'.repeat(64)}`
     const objects = await render(sandbox.dir, {
       replicaCount: 1,
@@ -227,7 +227,7 @@ describe('the values of the Helm chart', () => {
     ['url', 0, /is valid/],
     ['ulr', 1, /ulr: unknown field/],
   ] as const) {
-    it(`give a check that exits with ${code} for a service with ${field}`, async () => {
+    it(`produce a configuration check that exits with ${code} for a service with ${field}`, async () => {
       const text = `_format_version: "3.0"\nservices:\n- name: a\n  ${field}: $ORDERS\n`
       const objects = await render(sandbox.dir, {
         declarative: { text, check: true },
@@ -244,7 +244,7 @@ describe('the values of the Helm chart', () => {
     })
   }
 
-  it("give a check the keys and the files that Kong's variables need", async () => {
+  it("give the configuration check the keys and the files that Kong's variables need", async () => {
     const objects = await render(sandbox.dir, {
       replicaCount: 1,
       declarative: { text: kongFile, check: true },
@@ -265,7 +265,7 @@ describe('the values of the Helm chart', () => {
     expect(await check.exitCode()).to.equal(0)
   })
 
-  it('name by default the image of this version', async () => {
+  it('default to the image of this version', async () => {
     const { version } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'))
     expect(parse(await readFile(join(chart, 'Chart.yaml'), 'utf8'))).to.include({
       version,
@@ -352,14 +352,14 @@ describe('a node in a pod with a Postgres server', () => {
     expect((await node.ask('https://localhost/hello', ...trust, ...route)).body).to.equal('hello')
   })
 
-  it('passes TCP and TLS connections behind the ports for streams', async () => {
+  it('proxies TCP and TLS connections on the stream ports', async () => {
     expect((await node.ask(`http://${pod.behind('troop-proxy', 9000)}/hello`)).body).to.equal('hello')
     expect((await node.ask(`https://${pod.behind('troop-proxy', 8883)}/hello`, '--insecure')).body).to.equal(
       'hello',
     )
   })
 
-  it('gives each token the rights of its Secret', async () => {
+  it('gives each token the permissions of its Secret', async () => {
     const write = ['--data', 'username=ann']
     expect((await callAdmin('/consumers', 'unknown')).status).to.equal(401)
     expect((await callAdmin('/consumers', 'reads')).status).to.equal(200)
@@ -367,7 +367,7 @@ describe('a node in a pod with a Postgres server', () => {
     expect((await callAdmin('/consumers', 'writes', ...write)).status).to.equal(201)
   })
 
-  it('serves a certificate from an extra volume, by the vault fs', async () => {
+  it('serves a certificate from an extra volume, through the fs vault', async () => {
     const form = 'cert={vault://fs/crt}&key={vault://fs/key}&snis[]=shop.example'
     expect((await callAdmin('/certificates', 'writes', '--data', form)).status).to.equal(201)
     const trust = ['--cacert', node.place('/etc/troop/vault/crt')]
@@ -375,11 +375,11 @@ describe('a node in a pod with a Postgres server', () => {
     expect((await node.ask('https://shop.example/hello', ...trust, ...route)).body).to.equal('hello')
   })
 
-  it('seals a new datastore with the key of the Secret', async () => {
+  it('encrypts a new datastore with the key of the Secret', async () => {
     expect(JSON.parse((await callAdmin('/keyring', 'reads')).body).active).to.equal(testKey('chart').id)
   })
 
-  it("has the settings of the values, and advertises the pod's address", async () => {
+  it("uses the settings from the Helm values, and advertises the pod's address", async () => {
     const { configuration } = JSON.parse((await callAdmin('/', 'writes')).body)
     expect(configuration).to.deep.nested.include({
       workers: 2,
@@ -392,7 +392,7 @@ describe('a node in a pod with a Postgres server', () => {
     })
   })
 
-  it('gives metrics under the name of the Service, without a token', async () => {
+  it('serves metrics under the name of the Service, without a token', async () => {
     const url = `http://${pod.behind('troop-status', 8100)}/metrics`
     expect((await node.ask(url, '--header', 'Host: troop-status:8100')).body).to.include(
       'troop_datastore_reachable',
@@ -459,7 +459,7 @@ describe('a node in a pod with persistence', () => {
     await sandbox?.stop()
   })
 
-  it('starts in a new pod with another address while Postgres is away', async () => {
+  it('starts in a new pod with another address while Postgres is unreachable', async () => {
     const server = await testDatabase()
     const { user, database, password } = server
     const objects = await render(sandbox.dir, {
@@ -560,7 +560,7 @@ describe('a control plane and a data plane in pods', () => {
 
     await server.stop()
     await carrier.shows(control.probeUrl('livenessProbe'), /"reachable":false/)
-    // The link Service leads only to ready pods.
+    // The link Service routes only to ready pods.
     expect((await carrier.ask(control.probeUrl('readinessProbe'))).status).to.equal(200)
     const { node: added } = await startDataPlane(8102, [
       { name: 'TROOP_PROXY_LISTEN', value: '0.0.0.0:8200' },

@@ -56,7 +56,7 @@ describe('the compose file', () => {
     return JSON.parse(await runProgram('env', ...compose, ...files, 'config', '--format', 'json')).services
   }
 
-  /** A node advertises the address of its first device that is not the loopback. */
+  /** A node advertises the address of its first network interface that is not the loopback. */
   async function addNetworkDevice(): Promise<void> {
     const commands = [
       'link add eth0 type veth peer name bridge0',
@@ -78,7 +78,7 @@ describe('the compose file', () => {
   }
 
   function startNode({ environment, volumes }: Service): Promise<ContainerNode> {
-    // The socket stands for Docker's name of the service. A busy machine needs the longer times.
+    // The socket replaces the service's Docker hostname. A busy machine needs the longer timeouts.
     const standIns = {
       TROOP_POSTGRES_HOST: sandbox.dir,
       TROOP_POSTGRES_CONNECT_TIMEOUT: '60s',
@@ -88,11 +88,11 @@ describe('the compose file', () => {
     return ContainerNode.launch(sandbox, { env: { ...environment, ...standIns }, folders, files: {} })
   }
 
-  /** The address in the first node to which a port of the machine leads. */
+  /** The address in the first node to which a host port is mapped. */
   const behind = (port: number) =>
     `${address}:${services['node-1'].ports.find(({ published }) => Number(published) === port)?.target}`
 
-  it('refuses to start without its secrets', async () => {
+  it('fails to start without its secrets', async () => {
     expect(await readServices('ADMIN_TOKEN=a').catch(String)).to.include('POSTGRES_PASSWORD is missing')
     expect(await readServices('POSTGRES_PASSWORD=a').catch(String)).to.include('ADMIN_TOKEN is missing')
   })
@@ -108,7 +108,7 @@ describe('the compose file', () => {
     expect(new Set(nodes.flatMap(({ ports }) => ports.map(({ published }) => published)))).to.have.length(9)
   })
 
-  it('publishes the Admin API to this machine alone, and asks for the token', async () => {
+  it('publishes the Admin API only to the local machine, and requires the token', async () => {
     const ports = Object.values(services).flatMap(({ ports = [] }) => ports)
     const hosts = ports.filter(({ target }) => target === 8001).map(({ host_ip }) => host_ip)
     expect(hosts).to.deep.equal(['127.0.0.1', '127.0.0.1', '127.0.0.1'])
@@ -125,7 +125,7 @@ describe('the compose file', () => {
     await node.printed(/"GET \/hello HTTP\/1.1" 200/)
   })
 
-  it('seals the datastore with the keys in .env, and does without them', async () => {
+  it('encrypts the datastore with the keys in .env, and also works without keys', async () => {
     const { body } = await node.ask(`http://${behind(8001)}/keyring`, '--oauth2-bearer', 'token')
     expect(JSON.parse(body).active).to.equal(key.id)
     const { environment } = (await readServices('POSTGRES_PASSWORD=a\nADMIN_TOKEN=a'))['node-1']

@@ -64,8 +64,8 @@ describe('the image', () => {
     await sandbox?.stop()
   })
 
-  describe("in Kong's place", () => {
-    it('serves a mounted file, logs requests, and keeps an Admin API without a token from others', async () => {
+  describe("as a drop-in replacement for Kong's image", () => {
+    it('serves a mounted file, logs requests, and hides an Admin API without a token from other machines', async () => {
       const gateway = await startGateway({
         environment: {
           ...withoutDatabase,
@@ -96,7 +96,7 @@ describe('the image', () => {
       expect(invalid.status).to.equal(400)
     })
 
-    it("runs a plugin in Go by Kong's variables, with its socket in Kong's prefix", async function () {
+    it("runs a plugin in Go configured by Kong's variables, with its socket in Kong's prefix", async function () {
       const volume = await engine.volume()
       await chmod(await buildGoProgram(requireProgram(this, 'go'), 'go-guard', volume), 0o755)
       const gateway = await startGateway({
@@ -158,7 +158,7 @@ describe('the image', () => {
       expect(await gateway.exec('ls', '/var/run/kong')).to.include('postgres')
     })
 
-    it('serves the text of a variable as an unknown user, with one worker for less than a core', async () => {
+    it('serves the configuration in an environment variable as an unknown user, with one worker for less than a core', async () => {
       const gateway = await startGateway({
         user: '12345:54321',
         readOnly: true,
@@ -171,7 +171,7 @@ describe('the image', () => {
       expect(await gateway.exec('kong', 'health')).to.include('/var/lib/troop')
     })
 
-    it("starts with an empty file and a tmpfs on Kong's prefix, and opens the Admin API by one line", async () => {
+    it("starts with an empty file and a tmpfs on Kong's prefix, and opens the Admin API with one line of configuration", async () => {
       const gateway = await startGateway({
         readOnly: true,
         tmpfs: ['/usr/local/kong', '/tmp'],
@@ -253,7 +253,7 @@ describe('the image', () => {
       expect(await container.exited, container.output).to.equal(0)
     })
 
-    it('serves a mounted folder and the page, takes "kong reload", and follows a changed file', async () => {
+    it('serves a mounted folder and the Admin UI, supports "kong reload", and follows a changed file', async () => {
       const folder = await engine.volume()
       await replaceFile(join(folder, 'kong.yml'), gatewayFile('an-earlier-key'))
       const gateway = await startGateway({
@@ -283,7 +283,7 @@ describe('the image', () => {
       expect((await engine.curl('http://127.0.0.1:8001/manual/')).body).to.include('Search the manual')
     })
 
-    it('serves from Postgres, without the embedded one, after a container for the migrations', async () => {
+    it('serves from Postgres, without the embedded one, after a migration container', async () => {
       await database.query('postgres', 'create database kong')
       const service = { target: 'slim', environment: withDatabase, files: mountedFile } as const
       const migrations = await start({ ...service, command: ['kong', 'migrations', 'bootstrap'] })
@@ -328,7 +328,7 @@ describe('the image', () => {
   })
 
   for (const count of [1, 3]) {
-    it(`serves Kong's changes after a trial and a return to Kong, in ${count} of its containers`, async () => {
+    it(`serves the changes made in Kong after a Troop trial and a rollback to Kong, in ${count} of its containers`, async () => {
       const name = `trial${count}`
       await database.query('postgres', `create database ${name}`)
       await database.query(name, `${kongSchema('3.9')}; ${rowsOfTrial}`)
@@ -355,7 +355,7 @@ describe('the image', () => {
       await expectStatuses({ '/orders?apikey=old': 200, '/orders?apikey=new': 401, '/prices': 200 })
       await Promise.all(trial.map((gateway) => gateway.stop()))
 
-      await database.query(name, `update keyauth_credentials set key = 'new'; ${guardInKong('prices')}`)
+      await database.query(name, `update keyauth_credentials set key = 'new'; ${addKeyAuthInKong('prices')}`)
       const moved = await Promise.all(ports.map(startAt))
       await expectStatuses({ '/orders?apikey=old': 401, '/orders?apikey=new': 200, '/prices': 401 })
       expect(moved.filter(({ output }) => output.includes('Imported from Kong'))).to.have.length(1)
@@ -363,7 +363,7 @@ describe('the image', () => {
     })
   }
 
-  it('finishes an open request at a stop, and keeps its data in a volume, also after a kill', async () => {
+  it('finishes an open request when it is stopped, and keeps its data in a volume, also after a kill', async () => {
     const service = {
       command: ['troop', 'start', '--foreground'],
       volumes: { '/var/lib/troop': await engine.volume() },
@@ -387,7 +387,7 @@ describe('the image', () => {
     await expectOrders()
   })
 
-  it('refuses a second container on the volume of a running node, and loses no write', async () => {
+  it('rejects a second container on the volume of a running node, and loses no write', async () => {
     const service = { volumes: { '/var/lib/troop': await engine.volume() } }
     const consumers = 'http://127.0.0.1:8001/consumers'
     const gateway = await startGateway(service)
@@ -406,7 +406,7 @@ describe('the image', () => {
     expect(JSON.parse((await engine.curl(consumers)).body).data).to.have.length(commands.length)
   })
 
-  it("runs README's check of a file", async () => {
+  it("runs the README's command that checks a file", async () => {
     const command = ['troop', 'config', 'validate', '/kong/kong.yml']
     const check = await start({ command, files: mountedFile })
     expect(await check.exited).to.equal(0)
@@ -425,7 +425,7 @@ describe('the image', () => {
       .that.matches(/not running/)
   })
 
-  it('refuses KONG_DATABASE=off without the embedded Postgres, and names the remedy', async () => {
+  it('rejects KONG_DATABASE=off without the embedded Postgres, and explains the fix', async () => {
     const gateway = await start({ target: 'slim', environment: withoutDatabase, files: mountedFile })
     expect(await gateway.exited).to.equal(1)
     expect(gateway.output).to.include('the image that includes Postgres')
@@ -461,7 +461,7 @@ describe('the image', () => {
   }
 })
 
-/** The gateway never sees a part of the text, and may read it whatever the umask is. */
+/** The gateway never sees a partly written file, and may read it whatever the umask is. */
 async function replaceFile(path: string, text: string): Promise<void> {
   await writeFile(`${path}.next`, text)
   await chmod(`${path}.next`, 0o644)
@@ -469,7 +469,7 @@ async function replaceFile(path: string, text: string): Promise<void> {
 }
 
 /** Adds key-auth to a route, with the protocols that the image kong/kong-gateway gives it. */
-function guardInKong(route: string): string {
+function addKeyAuthInKong(route: string): string {
   return `insert into plugins (id, name, route_id, config, protocols)
     select id, 'key-auth', id, '{}', '{grpc,grpcs,http,https,ws,wss}' from routes where name = '${route}'`
 }
@@ -480,7 +480,7 @@ const rowsOfTrial = `
     select gen_random_uuid(), id, word, array['/' || word] from services, unnest('{orders,prices}'::text[]) word;
   insert into consumers (id, username) values (gen_random_uuid(), 'shop');
   insert into keyauth_credentials (id, consumer_id, key) select id, id, 'old' from consumers;
-  ${guardInKong('orders')}`
+  ${addKeyAuthInKong('orders')}`
 
 /** Some tables of Kong 3, with a row each. Troop has tables with some of these names. */
 const kongTables = `

@@ -50,7 +50,7 @@ function inSandbox(): { sandbox: Sandbox; postgres: Variables } {
   return shared
 }
 
-/** Adds a route that answers 418, and returns the head of the last response. */
+/** Adds a route that responds with 418, and returns the head of the last response. */
 async function addHello(node: ContainerNode): Promise<string> {
   await node.ask(`${admin}/routes`, '--data', 'name=hello&paths[]=/hello')
   const plugin = 'name=request-termination&config.status_code=418'
@@ -135,7 +135,7 @@ describe("the two hybrid examples of Kong's chart", () => {
     expect((await data.ask(dataReady)).status).to.equal(503)
   })
 
-  it('pass the job for migrations and the init container, and then make both planes ready', async () => {
+  it('pass the migration job and the init container, and then make both planes ready', async () => {
     const env = { ...ofControlPlane, ...shared.postgres }
     await expectCode(0, 'kong migrations bootstrap', env)
     const waitForDb = { ...env, KONG_NGINX_DAEMON: 'on', KONG_KEYRING_ENABLED: 'off' }
@@ -157,14 +157,14 @@ describe("the two hybrid examples of Kong's chart", () => {
     await reset.printed(/run the command on a control plane/)
   })
 
-  it('find a data plane healthy, and end it by the hook of its pod', async () => {
+  it("report a data plane as healthy, and stop it through its pod's lifecycle hook", async () => {
     await expectCode(0, 'kong health', ofDataPlane, data)
     await expectCode(0, 'kong quit --wait=0', ofDataPlane, data)
     expect(await data.exitCode(), await data.printed(/^/)).to.equal(0)
   })
 })
 
-describe('a compose file of Kong with an authority', () => {
+describe('a Kong compose file for hybrid mode with a CA', () => {
   const shared = inSandbox()
   let issuing: OpensslIssuer
   before(() => {
@@ -172,7 +172,7 @@ describe('a compose file of Kong with an authority', () => {
   })
   after(() => issuing?.stop())
 
-  it('links by certificates in variables, and by the trusted certificate in the place of cluster_ca_cert', async () => {
+  it('links the planes with certificates from variables, using the trusted certificate instead of cluster_ca_cert', async () => {
     const by = issuing.authority('Gateways')
     const launch = (name: string, env: Variables) => {
       const { cert, key } = issuing.issue(`/CN=${name}`, { by })

@@ -11,7 +11,7 @@ import { NodeGroup } from '../support/node/node-group.ts'
 import { type NodeProcess, send } from '../support/node/node-process.ts'
 import { memoryOf } from '../support/usage.ts'
 
-/** Tells the semi-space of its worker, and takes as much memory as a request says. */
+/** Reports the semi-space size of its worker, and allocates as much memory as a request specifies. */
 const plugin = `
   import { getHeapStatistics } from 'node:v8'
   import { resourceLimits } from 'node:worker_threads'
@@ -92,7 +92,7 @@ describe('a node under a memory limit', () => {
     expect(await sizesOf(larger.proxy, larger.admin)).to.include({ semiSpaceMb: 8, cacheMb: 128 })
   })
 
-  it('sizes them in the background, and keeps them after a reload and a restart', async () => {
+  it('sizes its heaps and caches in the background, and keeps the sizes after a reload and a restart', async () => {
     const through = await within(256)
     releases.defer(async () => void (await line.troop('stop')))
     await line.configure(settings)
@@ -103,7 +103,7 @@ describe('a node under a memory limit', () => {
     }
   })
 
-  it("takes the user's flags and variables", async () => {
+  it("respects the user's own memory flags and variables", async () => {
     const node = await startWithin(256, {
       NODE_OPTIONS: '--max-semi-space-size=16',
       TROOP_MEMORY_CACHE_SIZE: '32',
@@ -118,7 +118,7 @@ describe('a node under a memory limit', () => {
     )
   })
 
-  it('survives a file whose process finds no memory', async () => {
+  it('survives a configuration file whose child process runs out of memory', async () => {
     const node = await startWithin(256)
     const lackingMb = Math.round(200 - (await memoryOf(node.pid)).anonymousMb)
     await node.call('/', { headers: { 'x-grow': String(lackingMb * 2 ** 20) } })

@@ -19,7 +19,7 @@ describe('each workflow for GitHub', () => {
     expect(findings).to.equal('')
   })
 
-  it('runs each shard of .ci/run and each part of .ci/release once, if it is that of CI', () => {
+  it('runs each shard of .ci/run and each part of .ci/release once, if it is the CI workflow', () => {
     const { strategy, steps } = parse(textOf('ci')).jobs.test
     const argumentsOf = (script: string) =>
       strategy.matrix.command.flatMap((command: string) => {

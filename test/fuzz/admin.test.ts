@@ -1,10 +1,10 @@
-// Whatever is sent to the Admin API: an answer in JSON, and never one that blames the node.
+// Checks that any input to the Admin API gets a JSON response, and never a server error.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { startAdminOnPostgres, type TestAdmin } from '../support/admin/admin.ts'
 import { anyJson, isUnpolluted, memberNames, runs } from './runs.ts'
 
-/** Attributes that there are, alone, dotted and in brackets, and others. */
+/** Attribute names: existing ones (plain, dotted and in brackets), and unknown ones. */
 const fieldNames = fc.oneof(
   fc.constantFrom(
     'name',
@@ -137,7 +137,7 @@ describe('Admin API with random requests', () => {
     expect(isUnpolluted()).to.equal(true)
   }
 
-  it('responds to any path, query and condition with a result or a reason', async () => {
+  it('responds to any path, query and condition with a result or an error message', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.constantFrom('GET', 'DELETE'),
@@ -155,7 +155,7 @@ describe('Admin API with random requests', () => {
     )
   })
 
-  it('responds to any body of any type with a result or a reason @slow', async () => {
+  it('responds to any body of any type with a result or an error message @slow', async () => {
     const methods = fc.constantFrom('POST', 'PUT', 'PATCH')
     await fc.assert(
       fc.asyncProperty(methods, paths, body, conditions, async (method, path, { type, body: sent }, tag) => {
@@ -167,7 +167,7 @@ describe('Admin API with random requests', () => {
     )
   })
 
-  it('responds to any parameters of the event log, as page or stream, with events or a reason @slow', async () => {
+  it('responds to any parameters of the event log, as page or stream, with events or an error message @slow', async () => {
     const parameters = fc.dictionary(fieldNames, fc.oneof(likely, fc.string({ maxLength: 6 })), {
       maxKeys: 3,
     })
@@ -177,7 +177,7 @@ describe('Admin API with random requests', () => {
         const headers = { accept, ...(last !== undefined && { 'last-event-id': last }) }
         const target = `/cluster/events?${form(some)}`
         const response = await fetch(admin.origin + target, { headers })
-        // A stream goes on for ever.
+        // An event stream never ends.
         const isStream = response.headers.get('content-type')?.startsWith('text/event-stream')
         const text = isStream ? await response.body?.cancel().then(() => '') : await response.text()
         isNoFault({ status: response.status, text: text ?? '' }, `${target} ${accept} ${last}`)

@@ -1,5 +1,5 @@
-// Whatever stands in a configuration file or in the environment: a configuration, or faults that name the
-// settings.
+// Checks that any content of a configuration file or of the environment gives either a valid configuration,
+// or errors that identify the settings.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -45,7 +45,7 @@ describe('random configuration', () => {
   })
   after(() => rm(directory, { recursive: true }))
 
-  /** Loads it; undefined when it is refused, as it should be. */
+  /** Loads the configuration. Returns undefined if it is rejected with the expected kind of error. */
   const load = async (text: string, env: Record<string, string> = {}) => {
     const path = join(directory, 'troop.yml')
     await writeFile(path, text)
@@ -64,7 +64,7 @@ describe('random configuration', () => {
     }
   }
 
-  it('loads or refuses any text, with a named error @slow', async () => {
+  it('loads or rejects any text, with a named error @slow', async () => {
     const text = fc.oneof(
       fc.string({ unit: 'binary', maxLength: 60 }),
       fc
@@ -80,7 +80,7 @@ describe('random configuration', () => {
     )
   })
 
-  it('loads or refuses any values of settings, naming the setting @slow', async () => {
+  it('loads or rejects any values of settings, naming the setting @slow', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(setting, { minLength: 1, maxLength: 4 }), async (some) => {
         const given = Object.fromEntries(some)
@@ -98,14 +98,14 @@ describe('random configuration', () => {
     )
   })
 
-  it('refuses an object without toString in any setting, with a named error @slow', async () => {
+  it('rejects an object without toString in any setting, with a named error @slow', async () => {
     for (const name of names) {
       await load(nested(name, { toString: null }))
       await load(nested(name, [{ toString: null }]))
     }
   })
 
-  it('loads or refuses any environment, with a named error @slow', async () => {
+  it('loads or rejects any environment, with a named error @slow', async () => {
     const variable = fc.oneof(
       fc.constantFrom(...names).map((name) => `TROOP_${name.toUpperCase().replace(/[.-]/g, '_')}`),
       fc.string({ maxLength: 8 }).map((text) => `TROOP_${text}`),
@@ -118,7 +118,7 @@ describe('random configuration', () => {
     )
   })
 
-  it('reads back what it has written', async () => {
+  it('parses a configuration that it has serialized back to the same values', async () => {
     const scalar = fc.constantFrom<readonly [string, unknown]>(
       ['workers', 3],
       ['log_level', 'debug'],
@@ -136,7 +136,7 @@ describe('random configuration', () => {
   })
 })
 
-/** `a.b` and a value as YAML, which JSON is. */
+/** Formats a dotted name such as `a.b` and a value as nested JSON, which is valid YAML. */
 function nested(name: string, value: unknown): string {
   const [top, rest] = name.split(/\.(.*)/s) as [string, string | undefined]
   return `${top}: ${JSON.stringify(rest === undefined ? value : { [rest]: value })}\n`

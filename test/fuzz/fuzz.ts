@@ -1,5 +1,5 @@
-// `npm run fuzz -- --minutes 10`: the claims of this folder again and again, each round with other seeds,
-// until the time is up or one breaks. Default 5 minutes. `npm run fuzz -- lanes …`: see lanes/lanes.ts.
+// `npm run fuzz -- --minutes 10`: repeats the property tests of this folder, each round with new seeds,
+// until the time is up or a test fails. Default 5 minutes. `npm run fuzz -- lanes …`: see lanes/lanes.ts.
 // `-- http2 …`: see http2/http2.ts.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { numberOf, toolArgs } from '../support/tool-args.ts'
 import { fuzzHttp2 } from './http2/http2.ts'
 import { compareLanes } from './lanes/lanes.ts'
 
-/** Of what `npm test` does; a round takes a minute or two. */
+/** The multiple of the runs in `npm test`. A round takes a minute or two. */
 const runsPerRound = '20'
 
 const usage =

@@ -1,21 +1,22 @@
 // Short runs of `npm run fuzz -- http2`.
 import { expect } from 'chai'
 import { systemRandom } from '../../src/base/random.ts'
-import { seededRandom, whole } from '../simulation/chance.ts'
+import { randomInteger, seededRandom } from '../simulation/chance.ts'
 import { tryGrowth } from './http2/growth-trial.ts'
 import { runCases } from './http2/http2.ts'
 import { runs } from './runs.ts'
 
-/** As in setup.ts: fixed in `npm test`. */
-const newSeed = () => (process.env.FUZZ === undefined ? 1 : whole(systemRandom, 2 ** 31))
+/** As in setup.ts, the seed is fixed in `npm test`. */
+const newSeed = () => (process.env.FUZZ === undefined ? 1 : randomInteger(systemRandom, 2 ** 31))
 
 describe('HTTP/2 on random frames', () => {
-  it('reads what node:http2 reads, and accepts no more', () => expectNoFinding(runs(60).numRuns))
+  it('parses the same messages as node:http2, and accepts nothing that node:http2 rejects', () =>
+    expectNoFinding(runs(60).numRuns))
 
   it('agrees with node:http2 in thousands of cases @slow', () => expectNoFinding(4000))
 
   for (const role of ['server', 'client'] as const)
-    it(`holds no more memory as a ${role} after thousands of streams @slow`, () => {
+    it(`does not grow in memory as a ${role} after thousands of streams @slow`, () => {
       tryGrowth(seededRandom(1), role)
     })
 })

@@ -1,6 +1,6 @@
-// The two lanes in which requests are read are one gateway: what the fast one takes the ordinary one takes as
-// well, and a client can't tell by which of them it was answered. Over HTTP/2 the same request is the same,
-// too.
+// Troop has two HTTP/1.1 request parsers ("lanes"): a fast one, and the ordinary node:http. The ordinary
+// parser must accept whatever the fast one accepts, and a client must not be able to tell which one served
+// it. The same request must also mean the same over HTTP/2.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { systemClock } from '../../src/base/clock.ts'
@@ -13,7 +13,7 @@ import { HttpInbound } from '../../src/proxy/inbound/http-inbound.ts'
 import type { Reply } from '../../src/proxy/inbound/inbound.ts'
 import { defaultLimits } from '../../src/proxy/inbound/limits.ts'
 import { counterCount, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
-import { seededRandom, whole } from '../simulation/chance.ts'
+import { randomInteger, seededRandom } from '../simulation/chance.ts'
 import { type ParserPath, parserPaths } from '../support/proxy/parser-paths.ts'
 import { connect } from '../support/proxy/raw-http.ts'
 import { compare } from './lanes/comparison.ts'
@@ -22,11 +22,11 @@ import { compareHttp2 } from './lanes/http2-comparison.ts'
 import { disagreementText, http2DisagreementText } from './lanes/lanes.ts'
 import { runs } from './runs.ts'
 
-/** As in setup.ts: fixed in `npm test`. */
-const newSeed = () => (process.env.FUZZ === undefined ? 1 : whole(systemRandom, 2 ** 32))
+/** As in setup.ts, the seed is fixed in `npm test`. */
+const newSeed = () => (process.env.FUZZ === undefined ? 1 : randomInteger(systemRandom, 2 ** 32))
 
 describe('HTTP parsers on random requests', () => {
-  it('finds both HTTP/1.1 parsers to agree on method, target, fields, body and end of a request @slow', async () => {
+  it('shows that both HTTP/1.1 parsers agree on the method, target, fields, body and end of a request @slow', async () => {
     const seed = newSeed()
     const cases = runs(60_000).numRuns
     const report = await compare({ cases, random: seededRandom(seed), corpus: readCorpus() })
@@ -35,13 +35,13 @@ describe('HTTP parsers on random requests', () => {
   })
 
   for (const name of ['Transfer-Encoding', 'Content-Length', 'Connection', 'Expect'])
-    it(`finds a fast parser that ignores ${name}`, async () => {
+    it(`detects a faulty fast parser that ignores ${name}`, async () => {
       const options = { cases: 20_000, random: seededRandom(1), corpus: [] }
       const { disagreements } = await compare({ ...options, reader: new BlindReader(name) })
       expect(disagreements).not.deep.equal([])
     })
 
-  it('finds HTTP/1.1 and HTTP/2 to accept the same requests, where both can express them @slow', async () => {
+  it('shows that HTTP/1.1 and HTTP/2 accept the same requests, where both can express them @slow', async () => {
     const seed = newSeed()
     const cases = runs(4000).numRuns
     const report = await compareHttp2({ cases, random: seededRandom(seed), corpus: readCorpus() })
@@ -57,7 +57,7 @@ describe('HTTP parsers on random requests', () => {
       await fc.assert(
         fc.asyncProperty(conversation, fc.array(fc.nat(400), { maxLength: 12 }), async (text, cuts) => {
           const told = await Promise.all(pair.map((inbound) => inbound.tell(text, cuts)))
-          const [a, b] = alike(told).map((some) => JSON.stringify(some))
+          const [a, b] = comparableResults(told).map((some) => JSON.stringify(some))
           if (a !== b) throw new Error(`fast:     ${short(a)}\nordinary: ${short(b)}`)
         }),
         { ...runs(150), timeout: 10_000 },
@@ -73,17 +73,17 @@ function short(text = ''): string {
   return text.replace(/y{20,}/g, (all) => `(${all.length} times y)`)
 }
 
-/** What came back, and what was made of each request. */
+/** The bytes that the client received, and the recorded result of each request. */
 interface Told {
   readonly said: string
   readonly seen: readonly Record<string, unknown>[]
 }
 
 /**
- * An answer that ends the connection before the whole body has come leaves as much of it unread as it happens
- * to.
+ * If a response closes the connection before the request body is complete, the unread amount of the body
+ * depends on timing.
  */
-function alike(told: readonly Told[]): readonly Told[] {
+function comparableResults(told: readonly Told[]): readonly Told[] {
   const isRead = (i: number) => told.every(({ seen }) => seen[i]?.body !== undefined)
   return told.map(({ said, seen }) => ({
     said,
@@ -91,7 +91,7 @@ function alike(told: readonly Told[]): readonly Told[] {
   }))
 }
 
-/** Takes fields of one name for others that mean nothing. */
+/** A faulty parser, which treats the fields of one name as meaningless fields. */
 class BlindReader {
   readonly #reader = new FastRequestParser(defaultLimits)
   readonly #name: RegExp
@@ -118,10 +118,12 @@ class BlindReader {
   }
 }
 
-/** For a head without a body there is one way by which node:http writes it in UTF-8, and that alone. */
+/**
+ * There is one case in which node:http writes a head without a body in UTF-8, and only that case is affected.
+ */
 const beyondAscii = '\xe9\t"'
 
-/** What becomes of one request, said by itself in its field X-Do. */
+/** How the server handles one request. The request carries this script in its X-Do header. */
 interface Script {
   readonly when: 'now' | 'later' | 'after the body'
   readonly status: number
@@ -129,7 +131,7 @@ interface Script {
   readonly headers: readonly string[]
   /** Sizes of the pieces of the body. */
   readonly pieces: readonly number[]
-  /** What Content-Length says of them; false: there is none. */
+  /** The Content-Length to declare for the pieces, or false for none. */
   readonly isCounted: boolean
   readonly trailers: readonly string[]
   readonly isInformed: boolean
@@ -195,7 +197,8 @@ const requests = fc
   })
 
 /**
- * Its last request ends the connection: had the client more to say by then, it might lose what it was told.
+ * The last request closes the connection. If the client were still sending by then, it might lose the
+ * response.
  */
 const conversation = fc
   .tuple(
@@ -210,20 +213,20 @@ const conversation = fc
   )
   .map(([all, last]) => [...all, last].join(''))
 
-/** JSON in a field: what is beyond ASCII would not come back as it was. */
+/** Escapes JSON for a header field, since non-ASCII characters would not arrive unchanged. */
 function escaped(line: string): string {
   return line.replace(/[^\x20-\x7e]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
 const informed = /HTTP\/1\.1 103 Early Hints\r\nLink: <\/a>\r\n\r\n/g
 
-/** An inbound that does with each request what that says. */
+/** An inbound listener that handles each request as the request's script specifies. */
 class ScriptedInbound {
   readonly #numbers = new Float64Array(counterCount)
   readonly counters = new ProxyCounters(this.#numbers)
   readonly #inbound: HttpInbound
   #port = 0
-  /** What came of the conversation in hand. */
+  /** The results of the current connection. */
   #seen: Record<string, unknown>[] = []
 
   constructor(lane: ParserPath) {
@@ -247,7 +250,7 @@ class ScriptedInbound {
     return this.#inbound.stop()
   }
 
-  /** Says `text` in pieces; resolves with what came back, and what was made of it. */
+  /** Sends `text` in pieces. Resolves with the received bytes, and the result of each request. */
   async tell(text: string, cuts: readonly number[]): Promise<Told> {
     this.#seen = []
     const socket = await connect(this.#port)
@@ -263,10 +266,11 @@ class ScriptedInbound {
     socket.write(text.slice(from), 'latin1')
     await closed
     const said = Buffer.concat(chunks).toString('latin1')
-    // Informational heads are not waited for, and which of them find room in the system's buffers is up to
-    // that.
-    const alike = said.replace(informed, '').replace(/\r\nDate: \w{3}, .*? GMT\r\n/g, '\r\nDate: now\r\n')
-    return { said: alike, seen: this.#seen }
+    // Informational responses are not awaited, and the OS decides which of them fit into its buffers.
+    const comparableResults = said
+      .replace(informed, '')
+      .replace(/\r\nDate: \w{3}, .*? GMT\r\n/g, '\r\nDate: now\r\n')
+    return { said: comparableResults, seen: this.#seen }
   }
 
   #take(incoming: IncomingRequest, reply: Reply): void {
@@ -319,7 +323,7 @@ function play(
     const fields = isCounted ? [...headers, 'Content-Length', length] : headers
     reply.writeHead(status, reason ?? undefined, Headers.from(fields))
   } catch (error) {
-    // As the proxy does it: nothing was sent, so another can be.
+    // As in the proxy: nothing was sent yet, so another response can be sent.
     reply.writeHead(500, undefined, Headers.from(['Content-Length', '0', 'X-Error', (error as Error).name]))
     reply.end()
     return

@@ -1,4 +1,4 @@
-// The two codecs of plugin servers, with whole, cut and damaged calls in pieces of any size.
+// The two codecs of plugin servers, with complete, truncated and damaged calls in pieces of any size.
 import { ExtData, encode } from '@msgpack/msgpack'
 import { expect } from 'chai'
 import fc from 'fast-check'
@@ -31,7 +31,7 @@ const codecs = [
   {
     title: 'MessagePack',
     protocol: msgpackProtocol,
-    // The decoder refuses this key.
+    // The decoder rejects this key.
     values: anyJson.filter((value) => !JSON.stringify(value).includes('__proto__')),
     write: (Method: string, Args: unknown[]) => Buffer.from(encode([1, 1, null, { Data: { Method, Args } }])),
     tooLarge: ['dbffffffff', 'ddffffffff', 'dcffffdcffff', '00'.repeat(10)],
@@ -52,7 +52,7 @@ for (const { title, protocol, values, write, tooLarge } of codecs)
   describe(`${title} of a plugin server`, () => {
     const lists = fc.array(values, { maxLength: 20 })
 
-    it('reads a whole call as it was written, and rejects a part of it', () =>
+    it('decodes a complete call as it was written, and rejects a truncated call', () =>
       fc.assert(
         fc.asyncProperty(lists, pieceBytes, fc.nat(), async (args, size, cut) => {
           const bytes = write('kong.log.err', args)
@@ -66,7 +66,7 @@ for (const { title, protocol, values, write, tooLarge } of codecs)
         runs(100),
       ))
 
-    it('takes a damaged call for a call or an error, and never for the end of the phase', () =>
+    it('decodes a damaged call as a call or an error, and never as the end of the phase', () =>
       fc.assert(
         fc.asyncProperty(names, lists, edits, pieceBytes, async (name, args, changes, size) => {
           const bytes = write(name, args)
@@ -80,14 +80,14 @@ for (const { title, protocol, values, write, tooLarge } of codecs)
         runs(300),
       ))
 
-    it('refuses too large and too many frames at their first bytes', async () => {
+    it('rejects oversized and excess frames at their first bytes', async () => {
       for (const hex of tooLarge)
         expect(await firstCall(protocol, Buffer.from(hex, 'hex'), 1).catch(String)).to.include('RangeError')
     })
   })
 
 describe('the length of a value in MessagePack', () => {
-  it('is that of its encoding, whatever follows', () => {
+  it('equals the length of its encoding, whatever bytes follow', () => {
     const bytes = fc
       .oneof(fc.nat(17), fc.constantFrom(300, 70_000))
       .map((length) => Buffer.alloc(length, 'x'))

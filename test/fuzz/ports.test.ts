@@ -1,5 +1,5 @@
-// Random bytes and half handshakes on the ports that others can reach: cut off, nothing left behind, still at
-// work.
+// Sends random bytes and incomplete handshakes to the cluster and control ports. The node must close those
+// connections, keep nothing of them, and continue to work.
 import { connect } from 'node:net'
 import { expect } from 'chai'
 import fc from 'fast-check'
@@ -14,7 +14,7 @@ import { createControlServer } from '../../src/node/control/server.ts'
 import { until } from '../support/wait.ts'
 import { anyJson, runs } from './runs.ts'
 
-/** The beginning of a TLS record that says it carries a handshake, with whatever after it. */
+/** The start of a TLS handshake record, followed by random bytes. */
 const handshake = fc
   .uint8Array({ maxLength: 80 })
   .map((rest) => Buffer.from([22, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3, ...rest]))
@@ -26,10 +26,10 @@ const chunks = fc.array(
   ),
   { maxLength: 4 },
 )
-/** What the client does then: it hangs up, breaks off, or says nothing more. */
+/** The client's next step: it closes the connection, resets it, or stays silent. */
 const ends = fc.constantFrom('end', 'destroy', 'wait')
 
-/** Deadlines of seconds pass in moments, while `isHasty`. */
+/** While `isHasty` is set, deadlines of several seconds expire almost at once. */
 let isHasty = true
 const hasty: Clock = {
   ...systemClock,
@@ -41,7 +41,7 @@ describe('cluster and control ports with random input', () => {
     isHasty = true
   })
 
-  it('disconnects clients without the cluster key, and keeps no data of them @slow', async () => {
+  it('disconnects clients without the cluster key, and keeps no data about them @slow', async () => {
     const keys = parseKeys([generateKey(systemRandom)])
     const make = () => {
       const transport = new TlsTransport({
@@ -97,7 +97,7 @@ describe('cluster and control ports with random input', () => {
   })
 })
 
-/** Resolves when the connection is gone, by the deadline of the node if the client does nothing. */
+/** Resolves when the connection is closed, by the node's deadline if the client does nothing. */
 async function attack(port: number, sent: readonly Buffer[], end: 'end' | 'destroy' | 'wait'): Promise<void> {
   const socket = connect(port, '127.0.0.1')
   socket.on('error', () => {}).resume()

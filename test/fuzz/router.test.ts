@@ -1,5 +1,4 @@
-// Routing and request targets, held against what docs/reference/kong-0.8.md says in its own words and in no
-// hurry.
+// Compares routing and request targets with a slow, literal implementation of docs/reference/kong-0.8.md.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import type { Row } from '../../src/base/json.ts'
@@ -44,7 +43,9 @@ describe('router with random APIs', () => {
         const router = new Router()
         fill(router, rows)
         const found = router.match(hosts, target)
-        expect(found && { id: found.api.id, by: found.by }).to.deep.equal(slowly(rows, hosts, target))
+        expect(found && { id: found.api.id, by: found.by }).to.deep.equal(
+          findByLinearSearch(rows, hosts, target),
+        )
       }),
       runs(1000),
     )
@@ -52,7 +53,7 @@ describe('router with random APIs', () => {
 })
 
 describe('request target', () => {
-  it('refuses a request target, or splits it into parts that make it up byte for byte', () => {
+  it('rejects a request target, or splits it into parts that reassemble to it byte for byte', () => {
     const target = fc.oneof(
       fc.string(),
       fc.string().map((text) => `/${text}`),
@@ -82,7 +83,7 @@ type Found = { readonly id: unknown; readonly by: string } | null
  * Hosts in their order, each exact before wildcard (the longest literal first); then the longest path of
  * whole segments.
  */
-function slowly(rows: readonly Row[], hosts: readonly string[], path: string): Found {
+function findByLinearSearch(rows: readonly Row[], hosts: readonly string[], path: string): Found {
   const first = (fits: readonly Row[], by: string): Found => (fits[0] ? { id: fits[0].id, by } : null)
   const longest = (column: string) => (a: Row, b: Row) => String(b[column]).length - String(a[column]).length
   for (const host of hosts.map((one) => one.toLowerCase())) {

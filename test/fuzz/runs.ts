@@ -1,4 +1,5 @@
-// How often a claim is tried: seconds' worth in `npm test`, as long as wanted in `npm run fuzz`.
+// How often each property is tested: for a few seconds in `npm test`, and as long as requested in `npm run
+// fuzz`.
 import fc from 'fast-check'
 
 /** FUZZ multiplies the runs. A failure prints the seed that replays it. */
@@ -6,13 +7,13 @@ export function runs(count: number): { numRuns: number } {
   return { numRuns: count * Number(process.env.FUZZ ?? 1) }
 }
 
-/** Names that mean something to JavaScript's objects, and others. */
+/** Names with a special meaning for JavaScript objects, and ordinary names. */
 export const memberNames = fc.oneof(
   fc.constantFrom('__proto__', 'constructor', 'prototype', 'toString', 'hasOwnProperty', 'then', ''),
   fc.string({ maxLength: 12 }),
 )
 
-/** Any JSON value, such names included. */
+/** Any JSON value, those special names included. */
 export const anyJson = fc.letrec<{ value: unknown }>((tie) => ({
   value: fc.oneof(
     { maxDepth: 4, withCrossShrink: true },
@@ -28,7 +29,7 @@ export const anyJson = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 })).value
 
-/** What nothing that was fed to the code may have changed. */
+/** Returns true if no input has polluted the built-in prototypes. */
 export function isUnpolluted(): boolean {
   const clean: Record<string, unknown> = {}
   return Object.keys(Object.prototype).length === 0 && clean.polluted === undefined

@@ -1,4 +1,5 @@
-// Whatever comes over a connection between nodes, or from a command line: taken, or refused by a named error.
+// Checks that any input from another node or from a command line is either accepted, or rejected with a named
+// error.
 import { Duplex, duplexPair } from 'node:stream'
 import { expect } from 'chai'
 import fc from 'fast-check'
@@ -14,7 +15,7 @@ import { anyJson, isUnpolluted, runs } from './runs.ts'
 
 const frameBytesMax = 1 << 12
 
-/** Random bytes, and frames: whole, cut, of the wrong length, or not of JSON. */
+/** Random bytes, and frames: complete, truncated, with a wrong length, or not JSON. */
 const bytes = fc.oneof(
   fc.uint8Array({ maxLength: 64 }).map((some) => Buffer.from(some)),
   anyJson.map((value) => Buffer.from(encodeFrame(value, 1 << 20))),
@@ -27,7 +28,7 @@ const bytes = fc.oneof(
     }),
 )
 
-/** What looks like the messages of the protocol, with something else where it matters. */
+/** Values that resemble protocol messages, with arbitrary content in the significant fields. */
 const almost = fc.record(
   {
     id: anyJson,

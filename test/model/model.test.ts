@@ -1,6 +1,6 @@
-// The protocols of delivery and of filling caches, searched through in every order of their steps: no claim
-// breaks, and every mistake that the models know is found, so that the search is worth something. README.md
-// explains.
+// Model-checks the protocols for change delivery and cache fills with spin, over every order of their steps.
+// No invariant may break, and the search must find every mistake that the models can inject. README.md has
+// the details.
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import { expect } from 'chai'
 import { requireProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 
-/** Mistakes by model, each with the bounds that make its search short. */
+/** The injectable mistakes of each model, each with the bounds that keep its search short. */
 const mistakes = {
   delivery: {
     'acknowledges before it applies': ['ACKNOWLEDGE_EARLY'],
@@ -37,7 +37,7 @@ const mistakes = {
   },
 }
 
-/** What is searched: the bounds of the pages, or by default those that take seconds. */
+/** The size of the search: the documented bounds, or by default bounds that take seconds. */
 const bounds = {
   delivery: process.env.MODEL_FULL ? ['WRITES=2'] : [],
   fill: process.env.MODEL_FULL ? ['LAST=3'] : ['LAST=2'],
@@ -45,7 +45,7 @@ const bounds = {
 
 type Model = keyof typeof mistakes
 
-describe('the models', function () {
+describe('the spin model', function () {
   this.timeout(process.env.MODEL_FULL ? 3_600_000 : 900_000)
 
   before(function () {
@@ -53,14 +53,14 @@ describe('the models', function () {
   })
 
   for (const model of Object.keys(mistakes) as Model[]) {
-    it(`of ${model} keeps its claims in every order of its steps`, () => {
+    it(`of ${model} keeps its invariants in every order of its steps`, () => {
       const { errors, states, output } = search(model, bounds[model], '-O1')
       expect(errors, output).to.equal(0)
       process.stdout.write(`${model}: ${states.toLocaleString('en')} states, no error\n`)
     })
 
     for (const [mistake, defines] of Object.entries(mistakes[model])) {
-      it(`of ${model} shows what goes wrong when a node ${mistake}`, () => {
+      it(`of ${model} finds a violation when a node ${mistake}`, () => {
         const { errors, output } = search(model, [...defines, ...(model === 'fill' ? ['LAST=2'] : [])], '-O0')
         expect(errors, output).to.equal(1)
         expect(output).to.match(/assertion violated/)
@@ -69,7 +69,7 @@ describe('the models', function () {
   }
 })
 
-/** Has spin write the search, compiles it and runs it to its end, or to the first error. */
+/** Generates the verifier with spin, compiles it, and runs it to its end or to the first error. */
 function search(model: Model, defines: readonly string[], optimisation: '-O0' | '-O1') {
   const directory = mkdtempSync(join(tmpdir(), 'troop-model-'))
   try {
@@ -77,7 +77,8 @@ function search(model: Model, defines: readonly string[], optimisation: '-O0' | 
     const run = (program: string, args: readonly string[]) =>
       execFileSync(program, args, { cwd: directory, encoding: 'utf8', maxBuffer: 1 << 26 })
     run('spin', ['-a', ...defines.map((define) => `-D${define}`), source])
-    // Assertions and dead ends, and no cycles; states are kept whole, so none is taken for another.
+    // Checks assertions and deadlocks, but not cycles. States are stored in full, so there are no hash
+    // collisions.
     run('gcc', [optimisation, '-w', '-DSAFETY', '-o', 'pan', 'pan.c'])
     const output = run('./pan', ['-m200000', '-w22'])
     const [, errors] = /errors: (\d+)/.exec(output) ?? []

@@ -2,7 +2,7 @@
 
 interface Equivalence {
   readonly file: string
-  /** As `npm run mutate` prints them. */
+  /** The mutant's id, as `npm run mutate` prints it. */
   readonly ids: readonly string[]
   /** The change, and why it makes no difference. */
   readonly reason: string

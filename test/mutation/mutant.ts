@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { Instrumenter, type InstrumenterOptions } from '@stryker-mutator/instrumenter'
 
 export interface SourceFile {
-  /** From the root. */
+  /** The path from the repository root. */
   readonly path: string
   readonly text: string
 }

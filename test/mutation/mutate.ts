@@ -7,7 +7,7 @@ import { root } from '../support/sources.ts'
 import { exitWithUsage, numberOf, toolArgs } from '../support/tool-args.ts'
 import { equivalences } from './equivalent-mutants.ts'
 import { describeMutant, type Mutant, sampleOf } from './mutant.ts'
-import { MutationRun, type Verdict } from './mutation-run.ts'
+import { type MutantResult, MutationRun } from './mutation-run.ts'
 import type { Baseline } from './sandbox.ts'
 import { accessScope } from './scope.ts'
 
@@ -75,11 +75,11 @@ function selectedMutants(mutants: Mutant[]): Mutant[] {
   return [...new Set(selected)]
 }
 
-function bySource({ mutant: a }: Verdict, { mutant: b }: Verdict): number {
+function bySource({ mutant: a }: MutantResult, { mutant: b }: MutantResult): number {
   return a.path.localeCompare(b.path) || a.line - b.line
 }
 
-function describeSurvivor({ mutant, isReached }: Verdict): string {
+function describeSurvivor({ mutant, isReached }: MutantResult): string {
   return `${describeMutant(mutant)}${isReached ? '' : '  (no test reaches it)'}`
 }
 

@@ -10,7 +10,7 @@ import { type Instrumented, instrument, type Mutant } from './mutant.ts'
 import { type Baseline, Sandbox } from './sandbox.ts'
 import { type Scope, sourcesOf, testsOf } from './scope.ts'
 
-export interface Verdict {
+export interface MutantResult {
   readonly mutant: Mutant
   /** The test that has detected the mutant. Undefined for a survivor. */
   readonly detectedBy: string | undefined
@@ -22,7 +22,7 @@ export interface RunOptions {
   /** The number of mutants under test at once. */
   readonly jobs: number
   onBaseline?(baseline: Baseline): void
-  onVerdict?(verdict: Verdict): void
+  onVerdict?(verdict: MutantResult): void
 }
 
 /** The folders of `test`, from the quickest tests to the slowest. */
@@ -48,7 +48,10 @@ export class MutationRun {
   }
 
   /** @throws if a test file fails without a mutant */
-  async test(chosen: readonly Mutant[], { jobs, onBaseline, onVerdict }: RunOptions): Promise<Verdict[]> {
+  async test(
+    chosen: readonly Mutant[],
+    { jobs, onBaseline, onVerdict }: RunOptions,
+  ): Promise<MutantResult[]> {
     const sandbox = await Sandbox.create(this.#instrumented.files, onBaseline)
     const limiter = new ConcurrencyLimiter(jobs)
     const judge = async (mutant: Mutant) => {
@@ -59,7 +62,7 @@ export class MutationRun {
     return Promise.all(chosen.map((mutant) => limiter.run(() => judge(mutant))))
   }
 
-  async #judge(mutant: Mutant, sandbox: Sandbox): Promise<Verdict> {
+  async #judge(mutant: Mutant, sandbox: Sandbox): Promise<MutantResult> {
     let isReached = false
     for (const test of this.#testsFor(mutant)) {
       const baseline = await sandbox.baselineOf(test)

@@ -23,14 +23,14 @@ describe('the mutants of a file', () => {
     expect(strings).to.have.members(["'admin'", '`admin`'])
   })
 
-  it('keep their ids when other lines change, and have their own on equal lines', async () => {
+  it('keep their ids when other lines change, and have distinct ids on identical lines', async () => {
     const ids = async (text: string) => (await mutantsOf(text)).map(({ id }) => id)
     expect(await ids(`use(a && b)\n${check}`)).to.include.members(await ids(check))
     const repeated = await ids('use(a && b)\nuse(a && b)')
     expect(new Set(repeated).size).to.equal(repeated.length)
   })
 
-  it('are sampled by the seed alone', async () => {
+  it('are sampled deterministically from the seed', async () => {
     const mutants = await mutantsOf('use(a && b)\n'.repeat(20))
     const sample = sampleOf(mutants, 1, 10)
     expect(sample).to.have.length(10)
@@ -60,7 +60,7 @@ describe('the scope of mutation testing', () => {
 describe('a mutation run', () => {
   const example = { sources: ['../test/mutation/example/role-check'], tests: ['mutation/example/role-check'] }
 
-  it('tells detected mutants from survivors, and runs no test for code that none reaches', async () => {
+  it('distinguishes detected mutants from survivors, and runs no test for code that no test reaches', async () => {
     const run = await MutationRun.of({ example })
     const verdicts = await run.test(run.mutants, { jobs: 2 })
     const outcomes = verdicts.map(({ mutant: { original, replacement }, detectedBy, isReached }) => [

@@ -7,7 +7,7 @@ const hitLimit = 100_000_000
 
 const { MUTANT_SWITCH: activeMutant, MUTANT_COVERAGE: coverageFile } = process.env
 
-/** Nodes are often killed, so each switch is written down as soon as it is reached. */
+/** Nodes are often killed, so each switch is recorded as soon as it is reached. */
 function recordedIn(file: string): Record<string, number> {
   return new Proxy<Record<string, number>>(
     {},

@@ -18,7 +18,7 @@ export interface Baseline {
   /** The mutants whose code has run. */
   readonly switchNames: ReadonlySet<string>
   readonly skippedTests: number
-  /** Beyond these, the file counts as hanging. */
+  /** Beyond these time limits, the file counts as hanging. */
   readonly limits: Limits
 }
 
@@ -33,7 +33,7 @@ interface TestRun extends Outcome {
   readonly results: readonly TestResult[]
 }
 
-/** Without a mutant, only a test that is broken comes near these. */
+/** Without a mutant, only a test that is broken comes near these time limits. */
 const baselineLimits: Limits = { testMs: 300_000, totalMs: 1_800_000 }
 
 /** The limits with a mutant are wide, because a slow test would count as a detection. */
@@ -130,7 +130,7 @@ export class Sandbox {
     const failed = new AbortController()
     const timeLimit = AbortSignal.timeout(limits.totalMs)
     const outcome = await runTimed(
-      mochaWords(test, limits),
+      mochaArguments(test, limits),
       { ...this.#env, ...variables, TMPDIR: scratch },
       (result) => {
         results.push(result)
@@ -147,7 +147,7 @@ export class Sandbox {
   }
 }
 
-function mochaWords(test: string, { testMs }: Limits): string[] {
+function mochaArguments(test: string, { testMs }: Limits): string[] {
   const options = [
     '--bail',
     '--exit',

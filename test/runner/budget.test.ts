@@ -5,7 +5,7 @@ import { Budget } from './budget.ts'
 import type { TestResult } from './job-reporter.ts'
 import { type Job, slowTag } from './jobs.ts'
 
-describe('the budget of npm test', () => {
+describe('the CPU time budget of npm test', () => {
   const results = [10, 900].map(
     (cpuMs): TestResult => ({
       file: join(root, 'a.test.ts'),
@@ -37,11 +37,11 @@ describe('the budget of npm test', () => {
     expect(secondsOf(budgetAfter(40))).to.be.closeTo(2 * secondsOf(budgetAfter(20)), 1)
   })
 
-  it('ignores a sample that a pause has spoiled', () => {
+  it('ignores a speed sample that a pause has distorted', () => {
     expect(secondsOf(budgetAfter(500, 20, 20))).to.equal(secondsOf(budgetAfter(20)))
   })
 
-  it('advises tags only above the budget, and names the costliest test first', () => {
+  it('suggests slow tags only above the budget, and lists the costliest test first', () => {
     const budget = budgetAfter(20)
     const seconds = secondsOf(budget)
     expect(verdictOf(budget, seconds)).to.not.include(slowTag)
@@ -56,7 +56,7 @@ describe('the budget of npm test', () => {
     expect(ci).to.match(/ci tests have used 5000 s.*\n.*\n.*a\.test\.ts$/)
   })
 
-  it('measures this machine', () => {
+  it('measures the speed of this machine', () => {
     expect(secondsOf(new Budget())).to.be.above(0)
   })
 })

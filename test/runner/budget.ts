@@ -6,8 +6,8 @@ import { isEveryday, slowTag } from './jobs.ts'
 import { type FinishedJob, row } from './run-report.ts'
 
 /**
- * On this machine `timeFixedWork` takes `workMs` during a run. One that is half as fast gets twice the CPU
- * time: on two cores, about four minutes for `npm test` and forty for all of `.ci/run`.
+ * On this machine `timeFixedWork` takes `workMs` during a run. A machine that is half as fast gets twice the
+ * CPU time: on two cores, about four minutes for `npm test` and forty for all of `.ci/run`.
  */
 const reference = { workMs: 30, cpuSecondsMax: { everyday: 220, ci: 1900 } }
 
@@ -34,7 +34,7 @@ export class Budget {
     this.#samplesMs.push(this.#timeWork())
   }
 
-  /** Returns a verdict for each suite that has run. */
+  /** Returns a report for each suite that has run. */
   verdicts(finished: readonly FinishedJob[]): string[] {
     const bySuite = Map.groupBy(finished, ({ job }) => (isEveryday(job) ? 'everyday' : 'ci'))
     return [...bySuite].map(([suite, jobs]) => this.#verdict(suite, jobs))

@@ -1,5 +1,5 @@
-// Guards the selection of `npm test`: each shipped plugin, command and Admin route occurs in a test that it
-// runs. The guard reads the text of the tests, so it notices a feature whose last test has moved to
+// Checks the test selection of `npm test`: each shipped plugin, command and Admin route occurs in a test that
+// it runs. This check reads the text of the tests, so it notices a feature whose last test has moved to
 // `.ci/run`, not a weak test.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -30,13 +30,13 @@ describe('the tests of npm test', () => {
     systemTests = textOf(files.filter((file) => file.startsWith('test/system/')))
   })
 
-  it('name each shipped plugin', () => {
+  it('mention each shipped plugin', () => {
     const names = [...gatewayPlugins, ...kong08Plugins].map(({ name }) => name)
     expect(names.filter((name) => !tests.includes(`'${name}'`))).to.deep.equal([])
   })
 
   it('run each command as a process', () => {
-    // A call has the words as arguments or, for `kong`, in one text with Kong's spelling.
+    // A call has the words as arguments or, for `kong`, in one string with Kong's spelling.
     const callOf = (id: string) =>
       new RegExp(
         `(troop\\(|expectCode\\(\\d, |run\\(\\[)\\s*'${id.replace(':', "(',\\s+'| )").replace('-', '[-_]')}[' ]`,
@@ -45,20 +45,20 @@ describe('the tests of npm test', () => {
     expect(missing).to.have.members(Object.keys(commandsLeftOut))
   })
 
-  it('name each path of the Admin API for services and routes', async () => {
-    // The routes that look back exist only with a change log. Listing them reads no database.
+  it('mention each path of the Admin API for services and routes', async () => {
+    // The history routes exist only with a change log. Listing them reads no database.
     const changeLog = new ChangeLog({} as Database)
     const admin = await startGatewayAdmin({ store: new MemoryStore(), plugins: [], changeLog })
     expect(await missingPaths(admin)).to.deep.equal([])
   })
 
-  it("name each path of Kong 0.8's Admin API", async () => {
+  it("mention each path of Kong 0.8's Admin API", async () => {
     expect(await missingPaths(await startAdmin(new MemoryStore(), { plugins: kong08Plugins }))).to.deep.equal(
       [],
     )
   })
 
-  it('leave out tagged tests and groups, and no others', () => {
+  it('exclude the tests and groups with the slow tag, and no others', () => {
     const tagged = [
       `  it('a ${slowTag}', () => {`,
       '    one()',

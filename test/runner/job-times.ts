@@ -1,4 +1,5 @@
-// How long the slow test files take. Their jobs start first, so that a run does not end with one of them.
+// The recorded durations of the slow test files. Their jobs start first, so that a run does not end with one
+// of them.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../support/sources.ts'

@@ -13,7 +13,7 @@ describe('the suites', () => {
     'npm run test:full': ['full'],
     'npm test, test:slow, test:clients and test:containers': ['everyday', 'slow', 'clients', 'containers'],
   }))
-    it(`of ${commands} have all tests, each once`, () => {
+    it(`of ${commands} contain every test exactly once`, () => {
       const jobs = jobsOf(...suites)
       for (const file of globSync('test/**/*.test.ts', { cwd: root })) {
         const selections = jobs.filter(({ files }) => files.includes(file)).map(({ tests }) => tests)
@@ -28,7 +28,7 @@ describe('the suites', () => {
     }
   })
 
-  it('for other versions of Node have the tests of its private APIs and of SQLite', () => {
+  it("for other versions of Node include the tests of Node's private APIs and of SQLite", () => {
     expect(jobsOf('node-26').flatMap(({ files }) => files)).to.include.members([
       'test/integration/base/socket-memory.test.ts',
       'test/integration/catalog/sqlite-storage.test.ts',
@@ -52,7 +52,7 @@ describe('the suites', () => {
     expect(versionsOf('everyday')).to.deep.equal([])
   })
 
-  it('refuse an unknown name, and list the known ones', () => {
+  it('reject an unknown name, and list the known ones', () => {
     expect(() => jobsOf('ci', 'constructor')).to.throw(/no suite constructor, but everyday, ci, /)
   })
 })

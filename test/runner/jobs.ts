@@ -19,8 +19,8 @@ export interface Job {
 export const slowTag = '@slow'
 
 /**
- * Files outside test/system that `npm test` does not load, as all their tests take long and few changes bear
- * on them.
+ * Files outside test/system that `npm test` does not load, as all their tests take long and few changes
+ * affect them.
  */
 const slowFiles = [
   'test/model/model.test.ts',
@@ -74,7 +74,7 @@ export function runsAlone({ files }: Job): boolean {
   return files.some((file) => ['memory', 'machine'].some((part) => releaseParts[part]?.includes(file)))
 }
 
-/** Tells whether a file of the job imports this file of `test/support`. */
+/** Returns true if a file of the job imports this file of `test/support`. */
 export function uses({ files }: Pick<Job, 'files'>, module: string): boolean {
   return files.some((file) => textOf(file).includes(`/support/${module}'`))
 }
@@ -185,7 +185,7 @@ function testsOf(pattern: string): string[] {
     .sort()
 }
 
-/** Deals files out in turn, as neighbouring ones take similar time. */
+/** Distributes files round-robin, as neighbouring ones take similar time. */
 function deal(files: readonly string[], jobs: number): string[][] {
   return Array.from({ length: jobs }, (_, job) => files.filter((_, i) => i % jobs === job))
 }

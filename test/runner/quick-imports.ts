@@ -33,7 +33,7 @@ export async function quickenImports(dist: string): Promise<void> {
 }
 
 /**
- * Runs in each thread, from its text. The imports of plugins and packages take the usual way.
+ * Runs in each thread, from its source text. The imports of plugins and packages use Node's default resolver.
  * @param dist  the URL of the bundle's folder
  */
 function registerResolver(dist: string): void {

@@ -36,7 +36,7 @@ describe('the parts of a release', () => {
     }
   })
 
-  it('tell .ci/release what to install for them, each thing once @slow', () => {
+  it('list their dependencies for .ci/release to install, each once @slow', () => {
     const script = `eval "$("$0" test/runner/install-plan.ts "$@")"; printf '%s\\n' "\${packages[*]}" "\${installs[@]}"`
     const words = ['-c', script, process.execPath, 'upgrades', 'keys', 'outages', 'ai']
     expect(execFileSync('bash', words, { cwd: root, encoding: 'utf8' }).trim().split('\n')).to.deep.equal([

@@ -1,4 +1,4 @@
-// Collects the results of a run, and words its progress and its summary.
+// Collects the results of a run, and formats its progress and its summary.
 import type { TestResult } from './job-reporter.ts'
 import type { Job } from './jobs.ts'
 import type { Outcome } from './timed-process.ts'
@@ -36,8 +36,8 @@ export class RunReport {
         row('time', 'CPU', 'job'),
         ...this.#jobs
           .toSorted((a, b) => b.seconds - a.seconds)
-          .map((job) => row(whole(job.seconds), whole(job.cpuSeconds), job.name)),
-        row(whole(seconds), whole(cpuSeconds), 'in all'),
+          .map((job) => row(formatSeconds(job.seconds), formatSeconds(job.cpuSeconds), job.name)),
+        row(formatSeconds(seconds), formatSeconds(cpuSeconds), 'in all'),
       ].join('\n'),
       ...failed.map(({ name, code, output }) => `${name} ended with ${code}:\n${output.trimEnd()}`),
       failed.length > 0 ? `${this.totals}; failed jobs: ${failed.length}` : this.totals,
@@ -53,6 +53,6 @@ export function row(time: string, cpu: string, name: string): string {
   return `${time.padStart(8)} ${cpu.padStart(8)}  ${name}`
 }
 
-function whole(seconds: number): string {
+function formatSeconds(seconds: number): string {
   return `${Math.round(seconds)} s`
 }

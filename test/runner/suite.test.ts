@@ -35,7 +35,7 @@ describe('npm test -- failed', () => {
     ])
   })
 
-  it('runs the failed and the interrupted jobs with their variables, until none is left', async () => {
+  it('runs the failed and the interrupted jobs with their environment variables, until none is left', async () => {
     await writeTest('passes', '')
     await writeTest('fails', 'throw new Error()')
     await writeTest('hangs', 'await new Promise(() => setInterval(() => {}, 1000))')

@@ -1,5 +1,6 @@
-// Runs the everyday tests, the suites that the arguments name (jobs.ts), or the jobs that the last run left.
-// Several mocha processes run at once, from one queue. The output ends with the times and all failures.
+// Runs the everyday tests, the suites that the arguments specify (jobs.ts), or the jobs that the last run
+// left unfinished or failed. Several mocha processes run at once, from one queue. The output ends with the
+// times and all failures.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { constants, tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
@@ -120,7 +121,7 @@ function chooseRun(): Run {
 
 async function runJob(job: Job): Promise<void> {
   const results: TestResult[] = []
-  const outcome = await run(nameOf(job), mochaWords(job), (result) => {
+  const outcome = await run(nameOf(job), mochaArguments(job), (result) => {
     results.push(result)
     report.results.push(result)
     if (result.state === 'failed') print(`FAILED: ${result.title}`)
@@ -148,7 +149,7 @@ function temporaryDir(prefix: string): string {
   return dir
 }
 
-function mochaWords(job: Job): string[] {
+function mochaArguments(job: Job): string[] {
   return [
     job.runtime ?? process.execPath,
     ...heap,

@@ -14,7 +14,7 @@ export interface Outcome {
   /** Standard output and standard error. */
   readonly output: string
   readonly seconds: number
-  /** Lacks the processes that outlive their parent, such as a node that `troop start` has left running. */
+  /** Excludes the processes that outlive their parent, such as a node that `troop start` has left running. */
   readonly cpuSeconds: number
 }
 
@@ -25,7 +25,7 @@ export interface RunOptions {
   readonly signal?: AbortSignal
 }
 
-/** Node does not tell the processor time of a child, but the shell's `times` does. */
+/** Node does not report the processor time of a child, but the shell's `times` does. */
 const script = '"$@" 2>&1; code=$?; times >&2; exit $code'
 
 /** The process groups of the programs that run. */

@@ -1,6 +1,6 @@
 // Starts and stops one node, so that Node writes its compile cache. A killed process writes none.
 // With a commit as its argument, it extracts that release for all tests of the run, and starts a node of it.
-// The cache knows a file by its path, so each further copy of a release would be compiled again.
+// The cache identifies a file by its path, so each further copy of a release would be compiled again.
 
 import { removeServers, testDatabase } from '../support/datastore/postgres.ts'
 import { type Launch, NodeProcess } from '../support/node/node-process.ts'

@@ -1,18 +1,21 @@
-// The steps that ambushes are made of.
+// Building blocks for the compound faults ("ambushes") of ambushes.ts, and for other faults of the
+// simulation.
 import type { SimulatedNode } from './node.ts'
-import type { Question } from './request.ts'
+import type { SimulatedRequest } from './request.ts'
 import { datastoreHost } from './session.ts'
 import type { World } from './world.ts'
 
-/** From a commit until those who listen have applied it, about. */
-export const heardMs = 25
-/** Between looks at whether something has come about. */
-export const lookMs = 3
-/** What has not come about by then does not. */
+/** The approximate time from a commit until the listening nodes have applied it. */
+export const propagationMs = 25
+/** The interval at which a condition is polled. */
+export const pollMs = 3
+/** A condition that does not hold by then is no longer awaited. */
 const patienceMs = 4000
 
-/** What is to be undone, each thing once; what is added when all is over, at once. */
-export class Ends {
+/**
+ * The cleanups of a fault. Each runs once, and one that is added after the fault has ended runs immediately.
+ */
+export class FaultCleanups {
   areOver = false
   readonly #calls: (() => void)[] = []
 
@@ -35,19 +38,19 @@ export function once(act: () => void): () => void {
   }
 }
 
-/** Looks until something is so, and acts then, unless it is all over before. */
-export function when(world: World, ends: Ends, isSo: () => boolean, act: () => void): void {
+/** Polls until a condition holds and then acts, unless the fault has ended before. */
+export function when(world: World, ends: FaultCleanups, condition: () => boolean, act: () => void): void {
   const until = world.scheduler.now + patienceMs
   const look = () => {
     if (ends.areOver || world.scheduler.now > until) return
-    if (isSo()) act()
-    else world.scheduler.after(lookMs, look)
+    if (condition()) act()
+    else world.scheduler.after(pollMs, look)
   }
   look()
 }
 
-/** One of those that serve, by a draw. */
-export function servingBut(world: World, draw: number, but?: SimulatedNode): SimulatedNode | undefined {
+/** Picks one of the serving nodes by `draw`, a random number from 0 to below 1. */
+export function pickServingNode(world: World, draw: number, but?: SimulatedNode): SimulatedNode | undefined {
   const serving = world.nodes.filter((node) => node !== but && node.serves())
   return serving[Math.floor(draw * serving.length)]
 }
@@ -56,20 +59,20 @@ export function askForEverything(world: World): void {
   for (const question of world.workload.everything()) askAll(world, question)
 }
 
-/** Every worker of those that serve. */
-export function askAll(world: World, question: Question): void {
+/** Sends the request to every worker of every serving node. */
+export function askAll(world: World, question: SimulatedRequest): void {
   for (const node of world.nodes) {
     if (!node.serves()) continue
     for (let worker = 0; worker < node.workers.length; worker++) world.ask(node, worker, question)
   }
 }
 
-export function isolate(world: World, host: string, ends: Ends): void {
+export function isolate(world: World, host: string, ends: FaultCleanups): void {
   cutFromNodes(world, host, ends)
   cutFromDatastore(world, host, ends)
 }
 
-export function cutFromNodes(world: World, host: string, ends: Ends): void {
+export function cutFromNodes(world: World, host: string, ends: FaultCleanups): void {
   for (const other of world.hosts()) {
     if (other === host) continue
     ends.add(world.network.cut(host, other))
@@ -77,7 +80,7 @@ export function cutFromNodes(world: World, host: string, ends: Ends): void {
   }
 }
 
-export function cutFromDatastore(world: World, host: string, ends: Ends): void {
+export function cutFromDatastore(world: World, host: string, ends: FaultCleanups): void {
   ends.add(world.network.cut(host, datastoreHost))
   ends.add(world.network.cut(datastoreHost, host))
 }

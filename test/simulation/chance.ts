@@ -1,4 +1,4 @@
-// Chance that can be had again: everything that a seed decides comes from here.
+// Reproducible randomness. Every decision of a simulation seed comes from here.
 import type { Random } from '../../src/base/random.ts'
 
 /** mulberry32. */
@@ -19,15 +19,17 @@ export function seededRandom(seed: number): Random {
   return { fraction, hex, uuid }
 }
 
-/** Chance for one purpose: what is drawn for it changes nothing that is drawn for another. */
-export function chanceFor(seed: number, purpose: string): Random {
+/**
+ * Returns a separate random stream for one purpose, so that its draws do not affect those of other purposes.
+ */
+export function randomFor(seed: number, purpose: string): Random {
   let hash = 0x811c9dc5 ^ seed
   for (let i = 0; i < purpose.length; i++) hash = Math.imul(hash ^ purpose.charCodeAt(i), 0x01000193)
   return seededRandom(hash ^ (hash >>> 15))
 }
 
-/** From 0 up to, not including, `below`. */
-export function whole(random: Random, below: number): number {
+/** Returns a random integer from 0 up to, but not including, `below`. */
+export function randomInteger(random: Random, below: number): number {
   return Math.floor(random.fraction() * below)
 }
 
@@ -36,5 +38,5 @@ export function between(random: Random, least: number, most: number): number {
 }
 
 export function pick<T>(random: Random, from: readonly T[]): T {
-  return from[whole(random, from.length)] as T
+  return from[randomInteger(random, from.length)] as T
 }

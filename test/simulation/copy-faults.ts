@@ -1,6 +1,6 @@
-// Faults of nodes that keep a local copy: troubles of their disks, and restarts at the worst times.
-import { cutFromNodes, Ends, heardMs, servingBut, when } from './ambush-steps.ts'
-import type { Trouble } from './disk.ts'
+// Simulated faults of nodes that keep a local copy: disk problems, and restarts at the worst moments.
+import { cutFromNodes, FaultCleanups, pickServingNode, propagationMs, when } from './ambush-steps.ts'
+import type { DiskProblem } from './disk.ts'
 import type { FaultSpec } from './faults.ts'
 import { cloneOf, type SimulatedNode } from './node.ts'
 import type { World } from './world.ts'
@@ -9,15 +9,18 @@ const troubles = {
   stall: { kind: 'stall', files: ['receipt', 'copy'] },
   failure: { kind: 'failure', files: ['receipt', 'copy'] },
   readOnly: { kind: 'failure', files: ['receipt', 'copy'], sparesReads: true },
-  /** A receipt is overwritten in place and needs no room. */
+  /**
+   * A full disk does not affect the receipt (the record of acknowledged changes), which is overwritten in
+   * place.
+   */
   full: { kind: 'failure', files: ['copy'], sparesReads: true },
-  /** As during a large transaction. */
+  /** The copy's writes stall, as during a large transaction. */
   busyCopy: { kind: 'stall', files: ['copy'] },
-} as const satisfies Record<string, Trouble>
+} as const satisfies Record<string, DiskProblem>
 
 /** The time that a machine stays off. */
 const rebootMs = 150
-/** The time that writers need to give up an expired row, see registry-sync.ts. */
+/** The time that writers need to stop waiting for an expired registration, see registry-sync.ts. */
 const givenUpMs = 45_000
 
 export const copyFaults = {
@@ -32,7 +35,7 @@ export const copyFaults = {
     begin(world, [who, which]) {
       const node = withCopy(world, who)
       if (!node) return undefined
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       cutOff(world, node, ends)
       node.process.kill()
       node.directory.disk?.overwrite(which < 0.5 ? 'copy' : 'receipt', undefined)
@@ -50,11 +53,11 @@ export const copyFaults = {
       const node = withCopy(world, who)
       if (!node) return undefined
       const { scheduler, workload } = world
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       const later = (delayMs: number, act: () => void) =>
         scheduler.after(delayMs, () => ends.areOver || act())
       node.process.onDeath(() => {
-        for (let i = 0; i < 35; i++) later(10 * i, () => workload.changePast(1, how + i / 7))
+        for (let i = 0; i < 35; i++) later(10 * i, () => workload.changeInDatastore(1, how + i / 7))
         if (then < 0.3) later(1, () => node.directory.disk?.overwrite('receipt', undefined))
         if (then > 0.6) later(rebootMs + 500 * (then - 0.6), () => cutOff(world, node, ends))
       })
@@ -69,7 +72,7 @@ export const copyFaults = {
       const node = withCopy(world, who)
       if (!node) return undefined
       const { server } = world
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       ends.add(world.disturb())
       server.mode = 'down'
       server.breakAll()
@@ -86,7 +89,7 @@ export const copyFaults = {
     begin(world, [who, how, alone]) {
       const node = withCopy(world, who)
       if (!node) return undefined
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       cutOff(world, node, ends)
       if (alone < 0.3) cutFromNodes(world, node.host, ends)
       restart(world, node, how)
@@ -94,19 +97,19 @@ export const copyFaults = {
     },
   },
   /**
-   * The disk is in trouble, a write is answered, the power fails at once, and the node starts without the
+   * The disk has a problem, a write returns, the power fails at once, and the node starts without the
    * datastore.
    */
   'power loss after a write': {
     forMs: [1500, 9000],
     begin(world, [who, how, by]) {
       const node = withCopy(world, who)
-      const writer = by < 0.4 ? node : servingBut(world, by)
+      const writer = by < 0.4 ? node : pickServingNode(world, by)
       const disk = node?.directory.disk
       if (!node || !writer || !disk) return undefined
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       const kinds = Object.values(troubles)
-      const mend = disk.trouble(kinds[Math.floor(how * kinds.length)] as Trouble)
+      const mend = disk.trouble(kinds[Math.floor(how * kinds.length)] as DiskProblem)
       ends.add(mend)
       void world.workload.changeBy(writer).then(() => {
         if (ends.areOver) return
@@ -120,8 +123,8 @@ export const copyFaults = {
     },
   },
   /**
-   * A leave commits, its answer is lost, and the node starts again without the datastore. Its disk may be in
-   * trouble.
+   * A leave commits, its response is lost, and the node starts again without the datastore. Its disk may have
+   * a problem.
    */
   'leave unanswered': {
     forMs: [2000, 9000],
@@ -131,7 +134,7 @@ export const copyFaults = {
       if (!node || !disk) return undefined
       const { datastore, scheduler, workload } = world
       const { name, host } = node
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       const mend = how < 0.5 ? disk.trouble(how < 0.25 ? troubles.stall : troubles.readOnly) : () => {}
       ends.add(mend)
       ends.add(world.disturb([host]))
@@ -149,16 +152,16 @@ export const copyFaults = {
           cutFromNodes(world, host, ends)
           losePower(world, node)
           mend()
-          const writer = servingBut(world, 0)
-          if (writer) scheduler.after(heardMs, () => void workload.changeBy(writer))
+          const writer = pickServingNode(world, 0)
+          if (writer) scheduler.after(propagationMs, () => void workload.changeBy(writer))
         },
       )
       return ends.call
     },
   },
   /**
-   * A node is cut off until writers have given it up. It restarts twice meanwhile, and is down for a moment
-   * only.
+   * A node is cut off until writers have stopped waiting for it. It restarts twice meanwhile, and is down for
+   * a moment only.
    */
   'cut off beyond the ttl': {
     forMs: [110_000, 115_000],
@@ -168,7 +171,7 @@ export const copyFaults = {
       if (!node) return undefined
       const { scheduler, workload } = world
       const { host, settings } = node
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       const ttlMs = settings.ttlSeconds * 1000
       const later = (delayMs: number, act: () => void) =>
         scheduler.after(delayMs, () => ends.areOver || act())
@@ -193,7 +196,7 @@ export const copyFaults = {
     begin(world, [who]) {
       const node = withCopy(world, who)
       if (!node) return undefined
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       const host = world.newHost()
       ends.add(() => world.retire(host))
       ends.add(world.disturb([host]))
@@ -204,7 +207,7 @@ export const copyFaults = {
   },
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
-function diskFault(trouble: Trouble): FaultSpec {
+function diskFault(trouble: DiskProblem): FaultSpec {
   return {
     forMs: [50, 6000],
     begin: (world, [who]) => world.running(who)?.directory.disk?.trouble(trouble),
@@ -212,23 +215,23 @@ function diskFault(trouble: Trouble): FaultSpec {
 }
 
 export function withCopy(world: World, draw: number): SimulatedNode | undefined {
-  const node = servingBut(world, draw)
+  const node = pickServingNode(world, draw)
   return node?.directory.disk && node
 }
 
-export function cutOff(world: World, { host }: SimulatedNode, ends: Ends): void {
+export function cutOff(world: World, { host }: SimulatedNode, ends: FaultCleanups): void {
   ends.add(world.disturb([host]))
   refuse(world, host, ends)
 }
 
 /** The datastore refuses the connections of a machine, so its node need not wait for a timeout. */
-export function refuse({ server }: World, host: string, ends: Ends): void {
+export function refuse({ server }: World, host: string, ends: FaultCleanups): void {
   server.refused.push(host)
   server.breakAll(host)
   ends.add(() => server.refused.splice(server.refused.indexOf(host), 1))
 }
 
-/** By a kill, a power loss or a stop. */
+/** Restarts the node by a kill, a power loss or a stop, depending on the random number `how`. */
 export function restart(world: World, node: SimulatedNode, how: number): void {
   if (how < 0.35) {
     node.process.kill()

@@ -1,4 +1,4 @@
-// The claims about the local copy of a running node.
+// Checks the simulation's invariants about the local copy of a running node.
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../../src/base/json.ts'
 import type { SimulatedNode } from './node.ts'
@@ -6,7 +6,7 @@ import { phantomId } from './phantom-row.ts'
 import type { CopiedRow, CopyFile } from './storage.ts'
 import type { World } from './world.ts'
 
-/** A disk that has stalled has worked off its queue after this. */
+/** A stalled disk has processed its queue after this time. */
 const backlogMs = 200
 
 /** Rows never change, so a pair that was equal needs no second comparison. */
@@ -31,7 +31,8 @@ export function checkCommit(world: World, { label }: SimulatedNode, { state, tab
 }
 
 /**
- * Returns a function that tells whether the node's copy has been complete and readable ever since this call.
+ * Returns a function that reports whether the node's copy has been complete and readable ever since this
+ * call.
  */
 export function watchCopy({ scheduler }: World, { agent, directory, process }: SimulatedNode): () => boolean {
   const [id, startMs] = [agent.copy?.completeId, scheduler.now]

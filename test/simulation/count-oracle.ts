@@ -1,4 +1,5 @@
-// The claim `counted`: a node that serves and reaches its datastore has a row there, so that writes count it.
+// Checks the invariant `counted`: a node that serves and reaches its datastore has a row in `nodes`, so that
+// writes count it.
 import type { Position } from '../../src/base/stamp.ts'
 import type { SimulatedNode } from './node.ts'
 import type { World } from './world.ts'
@@ -10,7 +11,7 @@ const slackMs = 900
 /** A longer gap between two responses could hide a fault or a registration. */
 const gapMsMax = 2000
 
-/** Responses in a row that a node has served uncounted, while it reached the datastore. */
+/** Consecutive responses that a node has served without being counted, although it reached the datastore. */
 interface Streak {
   readonly sinceMs: number
   readonly lastMs: number
@@ -21,7 +22,10 @@ interface Streak {
 export class CountOracle {
   readonly #world: World
   readonly #streaks = new WeakMap<SimulatedNode, Streak>()
-  /** The cluster whose datastore, whole and writable, has last shown a node that it lacks the active key. */
+  /**
+   * For each node, the cluster whose intact and writable datastore has last shown that the node lacks the
+   * active key.
+   */
   readonly #lockedOutOf = new WeakMap<SimulatedNode, string | null>()
 
   constructor(world: World) {
@@ -40,13 +44,13 @@ export class CountOracle {
     }
   }
 
-  /** The node has answered a request that began at `startMs`, and has not refused it. */
+  /** Called when the node has served a request that began at `startMs`, without rejecting it. */
   checkServed(node: SimulatedNode, life: Position | undefined, startMs: number): undefined {
     const world = this.#world
     const { label, name, host } = node
     const row = world.datastore.nodes.get(name)
     const [owner = host] = row?.cluster_listening_address.split(':') ?? []
-    // Silence proves no death, so this holds also for a node that is cut off.
+    // A silent node may still be alive, so this also applies to a node that is cut off.
     if (world.hostNameOf(owner) !== world.hostNameOf(host))
       return world.oracle.fail('counted', `${label} serves, and ${world.hostNameOf(owner)} has taken its row`)
     const isCounted = row !== undefined && row.life === life && row.status !== 'left'
@@ -66,7 +70,10 @@ export class CountOracle {
     return streak
   }
 
-  /** A missing key does not make a datastore away, but carriers without it cut off a node that has it. */
+  /**
+   * A missing key does not make a datastore unreachable, but control planes without the key cut off a data
+   * plane that has it.
+   */
   #reaches(node: SimulatedNode): boolean {
     const { datastore, nodes } = this.#world
     const { cluster } = datastore.head
@@ -78,7 +85,9 @@ export class CountOracle {
     return !node.dataPlane || nodes.some(carries)
   }
 
-  /** Each read of the head shows that a key is missing, but only a heartbeat shows that the row is. */
+  /**
+   * Each read of the head shows that a key is missing, but only a heartbeat shows that the row is missing.
+   */
   #limitMs(node: SimulatedNode): number {
     const { heartbeatIntervalMs } = node.settings
     return slackMs + heartbeatIntervalMs + (this.#hasKey(node) ? heartbeatMs + heartbeatIntervalMs : 0)

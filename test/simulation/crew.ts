@@ -1,42 +1,42 @@
-// Processes that run seeds side by side, each for itself: a seed knows nothing of another.
+// Processes that run simulation seeds in parallel. Seeds are independent of each other.
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { type Block, runBlock, type Sum } from './tally.ts'
+import { type Block, type BlockResult, runBlock } from './tally.ts'
 
-/** What a process has used since it began. */
-export interface Used {
+/** The resources that a process has used since it started. */
+export interface ResourceUsage {
   readonly cpuMs: number
   readonly memoryBytes: number
 }
 
-/** Somebody who runs seeds. */
-export interface Hand {
-  run(block: Block): Promise<Sum>
-  used(): Used
+/** A process that runs blocks of seeds. */
+export interface SeedRunner {
+  run(block: Block): Promise<BlockResult>
+  used(): ResourceUsage
   stop(): void
 }
 
-export type Reply = { readonly sum: Sum; readonly used: Used }
+export type Reply = { readonly sum: BlockResult; readonly used: ResourceUsage }
 
-export function usedHere(): Used {
+export function ownResourceUsage(): ResourceUsage {
   const { user, system } = process.cpuUsage()
   return { cpuMs: (user + system) / 1000, memoryBytes: process.memoryUsage.rss() }
 }
 
-/** This very process. */
-export const ownHand: Hand = { run: runBlock, used: usedHere, stop() {} }
+/** Runs seeds in this process. */
+export const inProcessRunner: SeedRunner = { run: runBlock, used: ownResourceUsage, stop() {} }
 
 /**
- * What a world makes is mostly garbage once its seed is done: with a nursery that holds more of it, a tenth
- * less time goes into copying what is still in use.
+ * Most of a simulation's objects are garbage once its seed is done. With a larger young generation, V8 spends
+ * 10% less time on copying live objects.
  */
 const nursery = ['--max-semi-space-size=64', '--min-semi-space-size=64']
 
-/** A process of its own. */
-export class HiredHand implements Hand {
+/** Runs seeds in a child process. */
+export class ChildProcessRunner implements SeedRunner {
   readonly #child: ChildProcess
-  #used: Used = { cpuMs: 0, memoryBytes: 0 }
+  #used: ResourceUsage = { cpuMs: 0, memoryBytes: 0 }
 
   constructor() {
     this.#child = fork(fileURLToPath(new URL('hand.ts', import.meta.url)), {
@@ -45,8 +45,8 @@ export class HiredHand implements Hand {
     })
   }
 
-  /** @throws when it ends before it has answered */
-  async run(block: Block): Promise<Sum> {
+  /** @throws if the process exits before it has replied */
+  async run(block: Block): Promise<BlockResult> {
     const { from, count } = block
     const ended = new AbortController()
     const ends = once(this.#child, 'exit', { signal: ended.signal }).then(([code, signal]) => {
@@ -63,7 +63,7 @@ export class HiredHand implements Hand {
     }
   }
 
-  used(): Used {
+  used(): ResourceUsage {
     return this.#used
   }
 

@@ -1,6 +1,6 @@
-// Faults that strike a node while several of its writes are under way.
-import { Ends, servingBut } from './ambush-steps.ts'
-import { chanceFor } from './chance.ts'
+// Faults that hit a simulated node while several of its writes are under way.
+import { FaultCleanups, pickServingNode } from './ambush-steps.ts'
+import { randomFor } from './chance.ts'
 import type { FaultSpec } from './faults.ts'
 import { ImpatientClient } from './impatient-client.ts'
 import type { SimulatedNode } from './node.ts'
@@ -8,7 +8,7 @@ import { logLock } from './session.ts'
 import type { World } from './world.ts'
 
 export const crowdFaults = {
-  /** Nobody pushes the changes, so the other nodes depend on the one notification. */
+  /** No node pushes the changes, so the other nodes depend on the one notification. */
   'killed after a shared commit': {
     forMs: [500, 4000],
     begin: (world, draws) =>
@@ -49,9 +49,9 @@ export const crowdFaults = {
 /** Stalls all commits, and starts clients that give up and write again. */
 function duringStall(world: World, draws: readonly number[], stall: () => () => void): () => void {
   const clients = [0, 1, 2, 3].map(
-    (i) => new ImpatientClient(world, chanceFor(world.plan.seed, `${draws} ${i}`)),
+    (i) => new ImpatientClient(world, randomFor(world.plan.seed, `${draws} ${i}`)),
   )
-  const ends = new Ends()
+  const ends = new FaultCleanups()
   ends.add(world.disturb())
   ends.add(stall())
   for (const client of clients) void client.run()
@@ -69,16 +69,18 @@ function holdLog({ server }: World): () => void {
   }
 }
 
-/** Sends a node many writes at once. `strike` runs before the answer to their first shared commit leaves. */
+/**
+ * Sends a node many writes at once. `strike` runs before the response to their first shared commit is sent.
+ */
 function atSharedCommit(
   world: World,
   [who, ...draws]: readonly [number, number, number],
-  strike: (node: SimulatedNode, ends: Ends) => void,
+  strike: (node: SimulatedNode, ends: FaultCleanups) => void,
 ): (() => void) | undefined {
-  const node = servingBut(world, who)
+  const node = pickServingNode(world, who)
   if (!node || node.dataPlane) return undefined
   const { sharedCommits } = world.server
-  const ends = new Ends()
+  const ends = new FaultCleanups()
   const watch = (host: string, made: number) => {
     if (host !== node.host || made < 2) return
     sharedCommits.delete(watch)

@@ -2,9 +2,9 @@
 // same suite on Postgres.
 import { type DatastoreWorld, datastoreSuite } from '../support/datastore/datastore-suite.ts'
 import { storeSuite } from '../support/datastore/store-suite.ts'
-import { chanceFor } from './chance.ts'
+import { randomFor } from './chance.ts'
 import { Datastore } from './datastore.ts'
-import { simulatedForms } from './forms.ts'
+import { simulatedMeshDatastore } from './forms.ts'
 import { Network } from './network.ts'
 import { Process } from './process.ts'
 import { Scheduler } from './scheduler.ts'
@@ -13,15 +13,15 @@ import { stepping } from './stepping.ts'
 
 async function simulated(): Promise<DatastoreWorld> {
   const scheduler = new Scheduler()
-  const network = new Network(scheduler, chanceFor(1, 'network'))
-  const datastore = new Datastore(scheduler, chanceFor(1, 'datastore'))
-  const server = new Server(datastore, network, chanceFor(1, 'server'))
+  const network = new Network(scheduler, randomFor(1, 'network'))
+  const datastore = new Datastore(scheduler, randomFor(1, 'datastore'))
+  const server = new Server(datastore, network, randomFor(1, 'server'))
   let clients = 0
   return {
     client() {
       const host = `10.0.0.${++clients}`
-      const process = new Process({ scheduler, random: chanceFor(clients, 'process') })
-      return simulatedForms(
+      const process = new Process({ scheduler, random: randomFor(clients, 'process') })
+      return simulatedMeshDatastore(
         new Session(server, process, host, {
           read() {},
           listens() {},

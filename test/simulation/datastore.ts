@@ -1,5 +1,5 @@
-// The datastore of a simulated world, as its server sees it: the log, the tables, the nodes, and who listens.
-// Every call here happens at one instant; sessions.ts brings nodes here, late or never.
+// The server side of the simulated datastore: the log, the tables, the node registrations, and the listeners.
+// Every call here happens at one instant. session.ts delivers the nodes' queries, possibly late or never.
 
 import type { Row } from '../../src/base/json.ts'
 import type { Keyring } from '../../src/base/keyring.ts'
@@ -16,11 +16,11 @@ import type { Scheduler } from './scheduler.ts'
 import { Changes, type RowChange, type Tables } from './tables.ts'
 
 /**
- * What was true from one transaction to the next. States of lost histories hang on the one that they branched
- * off.
+ * The datastore's content between two transactions. States of lost histories link to the state from which
+ * they branched off.
  */
 export interface State extends Stamp {
-  /** Its first event. */
+  /** The position of the transaction's first event. */
   readonly first: Position
   readonly at: number
   readonly tables: Tables
@@ -29,13 +29,13 @@ export interface State extends Stamp {
   readonly before: State | undefined
   /** The id of its cluster. A datastore that is created again has another one. */
   readonly cluster: string
-  /** Seals the rows in events. `tables` and `changes` stay open, as a store returns them. */
+  /** Seals the rows in events. `tables` and `changes` stay unencrypted, as a store returns them. */
   readonly sealing: Sealing
-  /** Lives of those that had not left, by name. */
+  /** The generation of each node that had not left, by name. */
   readonly registered: ReadonlyMap<string, Position>
 }
 
-/** A row of `nodes`; `created_at` aside as the migrations have it. */
+/** A row of `nodes` as the migrations define it, except for `created_at`. */
 export interface NodeRow {
   readonly name: string
   readonly cluster_listening_address: string
@@ -73,32 +73,32 @@ const flaws: Readonly<Record<Condition, DatastoreDefect | undefined>> = {
   'no-tables': { kind: 'no-tables' },
 }
 
-/** A page is small here, so that there are several. */
+/** Pages are small here, so that reads need several. */
 const pageEvents = 20
 const transactionEventsMax = 60
 
 export class Datastore {
   readonly #scheduler: Scheduler
   readonly #random: Random
-  /** Those that are kept, in order. */
+  /** The events that have not been pruned, in order. */
   #events: LogEvent[] = []
-  /** Every one that ever was, by its digest. */
+  /** Every state that has ever existed, by its digest. */
   readonly #states = new Map<string, State>()
-  /** Of this history, in order. */
+  /** The states of the current history, in order. */
   #history: State[] = []
   #nodes: ReadonlyMap<string, NodeRow> = new Map()
-  /** The rows of nodes at each state of this history: a copy that is put back has them as they were. */
+  /** The rows of `nodes` at each state of the current history, which a restored backup brings back. */
   readonly #nodesAt = new Map<State, ReadonlyMap<string, NodeRow>>()
   #secret: string | undefined
-  /** Told `first` of each commit, as it becomes visible. */
+  /** Called with the first position of each commit when it becomes visible. */
   readonly listeners = new Set<(first: Position) => void>()
-  /** Told each state as it becomes visible. */
+  /** Called with each state when it becomes visible. */
   readonly watchers = new Set<(state: State) => void>()
-  /** By how much a replica is behind, in ms. */
+  /** The replica's lag, in ms. */
   replicaLagMs = 0
-  /** Each one brings another server, which nodes recognise by its `instance`. */
+  /** The number of failovers. Each brings another server, which nodes recognise by its `instance`. */
   failovers = 0
-  /** What its clock shows too much. */
+  /** How far the server's clock is ahead. */
   #skewMs = 0
   #condition: Condition = 'whole'
   /** Counts the times that tables or triggers were dropped or created, or another server took over. */
@@ -108,7 +108,7 @@ export class Datastore {
   #isAgreed = false
   /** True during `commitTogether`. */
   #isSharing = false
-  /** The clusters that have had a route or the agreement of a person. */
+  /** The clusters that have had a route or an operator's confirmation. */
   readonly #wanted = new Set<string>()
 
   constructor(scheduler: Scheduler, random: Random) {
@@ -137,7 +137,7 @@ export class Datastore {
     }
   }
 
-  /** Runs the migrations, which make a new cluster. */
+  /** Runs the migrations, which create a new cluster. */
   create(): void {
     const cluster = this.#random.uuid()
     const body = JSON.stringify({ at: this.now(), entity: 'log', operation: 'genesis', cluster })
@@ -196,12 +196,12 @@ export class Datastore {
       : new Map([...tables].filter(([name]) => this.#isFilled(name)))
   }
 
-  /** By its own clock. */
+  /** Returns the time on the server's clock. */
   now(): number {
     return Math.floor(epochMs + this.#skewMs + this.#scheduler.now)
   }
 
-  /** Its clock is set, or its machine was asleep. */
+  /** Shifts the server's clock, as if it were set or its machine had been asleep. */
   setClock(byMs: number): void {
     this.#skewMs += byMs
   }
@@ -210,7 +210,7 @@ export class Datastore {
     return this.#history.at(-1) as State
   }
 
-  /** The state that the digest names, in whatever history. */
+  /** Returns the state with this digest, in any history. */
   state(digest: string): State | undefined {
     return this.#states.get(digest)
   }
@@ -243,15 +243,15 @@ export class Datastore {
     return this.credentials(secret)
   }
 
-  /** What a replica shows now. */
+  /** Returns the state that a replica shows now. */
   replica(): State {
     const asOf = this.#scheduler.now - this.replicaLagMs
     return this.#history.findLast(({ at }) => at <= asOf) ?? (this.#history[0] as State)
   }
 
   /**
-   * Positions, digests, what is to be told and who must acknowledge: all at one instant, as under the log's
-   * lock.
+   * Assigns positions and digests, notifies listeners, and determines the nodes that must acknowledge. All of
+   * this happens at one instant, as under the log's lock.
    */
   commit(actor: string | null, work: (changes: Changes) => void): Committed {
     if (this.#condition !== 'whole') return this.#unlogged()
@@ -278,8 +278,8 @@ export class Datastore {
   }
 
   /**
-   * A transaction on `nodes`. `change` says what becomes of a row: null when it goes, undefined when nothing
-   * is said.
+   * A transaction on `nodes`. `change` returns the new row, null to delete it, or undefined to leave it
+   * unchanged.
    */
   commitNodes(
     change: (rows: ReadonlyMap<string, NodeRow>) => readonly (readonly [string, NodeRow | null])[],
@@ -295,7 +295,7 @@ export class Datastore {
     for (const [name, next] of changed) {
       const old = rows.get(name) ?? null
       list.push({ entity: 'nodes', old: imageOf(old), new: imageOf(next) })
-      // What a registration's life is, is known when it commits.
+      // A registration's generation (`life`) is only known when it commits.
       if (next) rows.set(name, { ...next, life: next.life ?? position + list.length })
       else rows.delete(name)
     }
@@ -310,7 +310,7 @@ export class Datastore {
     return this.#append([reset], 'keyring', this.head.tables, sealing)
   }
 
-  /** Writes columns that no event tells of. */
+  /** Writes columns without logging an event. */
   touchNode(name: string, change: Partial<NodeRow>): void {
     const row = this.#nodes.get(name)
     if (row) this.#nodes = new Map(this.#nodes).set(name, { ...row, ...change })
@@ -320,7 +320,7 @@ export class Datastore {
     return last_seen < this.now() - ttl_on_failure * 1000
   }
 
-  /** What follows `applied`, as postgres-event-log.ts has it. */
+  /** Returns the events after `applied`, as postgres-event-log.ts does. */
   read(applied: Stamp): Page {
     const oldest = (this.#events[0] as LogEvent).position
     const here = this.#events[applied.position - oldest]
@@ -339,13 +339,13 @@ export class Datastore {
     return { kind: 'events', events: whole, more: whole.length < rest.length }
   }
 
-  /** Whether this event is in this history, and kept. */
+  /** Returns true if this event is in the current history and has not been pruned. */
   has({ position, digest }: Stamp): boolean {
     const [oldest] = this.#events as [LogEvent]
     return this.#events[position - oldest.position]?.digest === digest
   }
 
-  /** Takes away the oldest transactions down to `keepEvents`, but none that a node may need. */
+  /** Deletes the oldest transactions down to `keepEvents`, but none that a node may need. */
   prune(keepEvents: number): number {
     const needed = [...this.#nodes.values()]
       .filter((row) => row.status !== 'left' && !this.isExpired(row))
@@ -353,7 +353,7 @@ export class Datastore {
     return this.cutOff(Math.min(this.head.position - keepEvents + 1, ...needed))
   }
 
-  /** Takes away what is before `position`, whoever needs it. */
+  /** Deletes the events before `position`, even if a node needs them. */
   cutOff(position: Position): number {
     const first = Math.min(position, this.head.first)
     const before = this.#events.length
@@ -361,9 +361,9 @@ export class Datastore {
     return before - this.#events.length
   }
 
-  /** Another server takes over, which never had what came after `position`. */
+  /** Simulates a failover to a server that lacks everything after `position`. */
   loseTail(position: Position): void {
-    // The oldest transaction that is kept is there still: a log is never empty, whatever was pruned.
+    // The oldest remaining transaction always survives, since a log is never empty.
     const { first: oldest } = this.#events[0] as LogEvent
     const lost = this.#history.findIndex((state) => state.position > position && state.first > oldest)
     if (lost < 0) return
@@ -412,7 +412,7 @@ export class Datastore {
       const position = (this.#events.at(-1) as LogEvent).position + 1
       const [old, next] = [change.old, change.new].map((row) => row && sealing.seal(change.entity, row))
       const operation = operationOf(change)
-      // As Postgres prints it, where somebody looks.
+      // Formats the event as Postgres does, as far as any reader depends on that.
       const rest = JSON.stringify({ ...change, old, new: next, operation, actor, schema: 1 })
       const body = `{"at": ${this.now()}, ${rest.slice(1)}`
       digest = eventDigest(digest, position, body)
@@ -486,7 +486,7 @@ function operationOf({ entity, old, new: row }: RowChange): Operation {
   return row === null ? 'delete' : 'update'
 }
 
-/** A page that ends where its last whole transaction does. */
+/** A page that ends where its last complete transaction does. */
 function cutAt(page: readonly LogEvent[]): readonly LogEvent[] {
   const last = (page.at(-1) as LogEvent).first
   return page.filter(({ first }) => first !== last)

@@ -8,7 +8,7 @@ import type { Scheduler } from './scheduler.ts'
 export type FileName = 'receipt' | 'copy'
 
 /** An operation waits for the end of a stall, and is rejected during a failure. */
-export interface Trouble {
+export interface DiskProblem {
   readonly kind: 'stall' | 'failure'
   readonly files: readonly FileName[]
   /** Default: reads are affected, too. */
@@ -30,7 +30,7 @@ export class Disk {
    * content.
    */
   readonly #versions: Record<FileName, unknown[]> = { receipt: [undefined], copy: [undefined] }
-  readonly #troubles = new Set<Trouble>()
+  readonly #troubles = new Set<DiskProblem>()
   readonly #stalled: (() => void)[] = []
   #troubledUntilMs = Number.NEGATIVE_INFINITY
 
@@ -60,7 +60,10 @@ export class Disk {
     this.#versions[file] = [this.peek(file)]
   }
 
-  /** Each file keeps its durable content, or by chance a later one. A receipt may also be torn. */
+  /**
+   * Each file keeps its durable content, or at random a later one. A receipt (the record of acknowledged
+   * changes) may also be torn.
+   */
   losePower(): void {
     const survivor = (versions: readonly unknown[]) =>
       this.#random.fraction() < 0.7 ? versions[0] : pick(this.#random, versions)
@@ -88,8 +91,8 @@ export class Disk {
     return clone
   }
 
-  /** Returns the call that ends the trouble. */
-  trouble(trouble: Trouble): () => void {
+  /** Returns the call that ends the problem. */
+  trouble(trouble: DiskProblem): () => void {
     this.#troubles.add(trouble)
     return () => {
       if (!this.#troubles.delete(trouble)) return
@@ -103,18 +106,19 @@ export class Disk {
   }
 
   /**
-   * Takes the time of one operation, and meets the troubles. Never settles for a process that dies meanwhile.
+   * Takes the time of one operation, and applies the active disk problems. Never settles for a process that
+   * dies meanwhile.
    */
   access(process: Process, file: FileName, access: 'read' | 'write'): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const has = (kind: Trouble['kind']) =>
+    const has = (kind: DiskProblem['kind']) =>
       [...this.#troubles].some(
         (one) => one.kind === kind && one.files.includes(file) && !(one.sparesReads && access === 'read'),
       )
     const attempt = () => {
       if (has('stall')) this.#stalled.push(attempt)
-      else if (has('failure')) process.hand(() => reject(ioError(access)))
-      else process.hand(resolve)
+      else if (has('failure')) process.deliver(() => reject(ioError(access)))
+      else process.deliver(resolve)
     }
     const isSlow = this.#random.fraction() < stepMs.slowPart
     this.#scheduler.after((isSlow ? stepMs.slowMost : stepMs.most) * this.#random.fraction(), attempt)

@@ -1,5 +1,5 @@
-// What can go wrong. Each begins at a time, hits whom its draws say, and ends when the call that it returns
-// is made.
+// The faults that the simulation injects. Each begins at a planned time, picks its victims by random numbers
+// ("draws"), and ends when the function that it returns is called.
 
 import { ambushes } from './ambushes.ts'
 import { copyFaults } from './copy-faults.ts'
@@ -15,19 +15,21 @@ import { tamperFaults } from './tamper-faults.ts'
 import type { World } from './world.ts'
 
 export interface FaultSpec {
-  /** How long it lasts, from and to. */
+  /** The minimum and maximum duration. */
   readonly forMs: readonly [number, number]
-  /** What was committed may be gone after it. */
+  /** True if committed writes may be lost. */
   readonly losesWrites?: boolean
-  /** Who does that takes the promise of `refuse` back himself. */
+  /** True if the fault voids the guarantee of `on_stale: refuse`. */
   readonly breaksRefusal?: boolean
-  /** After it, a row of `nodes` may expire or be gone although the lease of its node holds. */
+  /**
+   * True if, after the fault, a row of `nodes` may expire or be gone although the lease of its node holds.
+   */
   readonly breaksLeases?: boolean
-  /** It outlasts the unrest of its plan. That takes time, so few seeds have it. */
+  /** True if the fault outlasts the plan's fault period. That takes time, so few seeds have it. */
   readonly isLong?: boolean
-  /** While it lasts, data planes reach their control planes, and these the datastore. */
+  /** True if, while the fault lasts, data planes reach their control planes, and these the datastore. */
   readonly sparesLinks?: boolean
-  /** @returns the call that ends it, or undefined when there was nobody to hit */
+  /** @returns the call that ends it, or undefined when there was no node to hit */
   readonly begin: (world: World, draws: readonly [number, number, number]) => (() => void) | undefined
 }
 
@@ -161,9 +163,9 @@ export const faultSpecs = {
     forMs: [0, 1],
     begin(world, [who, when]) {
       world.server.breakSubscriptions(at(world.hosts(), who))
-      // Nobody tells that node of what is written before it listens again, and nothing else makes it look.
-      world.workload.rest(400)
-      world.scheduler.after(60 * when, () => world.workload.changePast(1))
+      // That node is not notified of writes until it listens again, and nothing else makes it read the log.
+      world.workload.pauseWrites(400)
+      world.scheduler.after(60 * when, () => world.workload.changeInDatastore(1))
       return nothing
     },
   },
@@ -270,7 +272,7 @@ export const faultSpecs = {
       if (!node?.serves()) return undefined
       void node.stop()
       return () => {
-        // It may hang on a datastore that is away; an operator would not wait for it.
+        // The node may hang on an unreachable datastore, and an operator would not wait for it.
         node.process.kill()
         world.start(node.host, node.directory)
       }
@@ -292,7 +294,7 @@ export const faultSpecs = {
       if (!node?.name) return undefined
       const { name, host, directory } = node
       node.process.kill()
-      // Whoever looks after it takes it for lost, and it comes back all the same.
+      // An operator considers the node lost and forces it out, but it comes back anyway.
       const forced = world.scheduler.after(1000 * soon, () => {
         const other = world.running(by)
         if (other?.serves()) other.agent.cluster.forceLeave(name).catch(() => undefined)
@@ -323,11 +325,11 @@ export const faultSpecs = {
   },
   'clock of the datastore set': {
     forMs: [0, 1],
-    // How long one that was forced out may serve still is told by that clock.
+    // That clock determines how long a forced-out node may still serve.
     breaksRefusal: true,
     breaksLeases: true,
     begin(world, [much, way]) {
-      // Ahead, mostly: by seconds, or by more than rows live.
+      // The clock is mostly set ahead: by seconds, or by more than the TTL of registrations.
       world.datastore.setClock((way < 0.2 ? -1 : 1) * 1000 * 4000 ** much)
       return nothing
     },

@@ -1,5 +1,5 @@
-// Runs seeds until a claim does not hold, and prints how many that took and which it was; `none` when all
-// hold.
+// Runs seeds until an invariant fails, and prints the number of seeds and that invariant. Prints `none` if
+// all invariants hold.
 import { planOf } from './plan.ts'
 import { runPlan } from './run.ts'
 
@@ -12,5 +12,5 @@ for (let count = 1; count <= most && said === 'none'; count++) {
   if (violation) said = `${count} ${violation.claim}`
 }
 process.stdout.write(`${said}\n`)
-// What a mistake left running is not waited for.
+// Does not wait for anything that an injected mistake has left running.
 process.exit(0)

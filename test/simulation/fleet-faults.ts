@@ -1,12 +1,20 @@
-// Faults of machines that come and go: they start from an image of another one, or lack a key of the keyring.
+// Simulated faults of fleets, whose machines come and go: they start from an image of another one, or lack a
+// key of the keyring.
 import { codeOf } from '../../src/base/errors.ts'
-import { askForEverything, cutFromDatastore, Ends, isolate, servingBut, when } from './ambush-steps.ts'
+import {
+  askForEverything,
+  cutFromDatastore,
+  FaultCleanups,
+  isolate,
+  pickServingNode,
+  when,
+} from './ambush-steps.ts'
 import { restart } from './copy-faults.ts'
 import type { FaultSpec } from './faults.ts'
 import { cloneOf, type SimulatedNode } from './node.ts'
 import type { World } from './world.ts'
 
-/** A person repeats a refused activation after this time. */
+/** An operator retries a rejected activation after this time. */
 const retryMs = 300
 
 export const fleetFaults = {
@@ -14,9 +22,9 @@ export const fleetFaults = {
   'clone on another host name': {
     forMs: [2000, 9000],
     begin(world, [who, alone, how]) {
-      const node = servingBut(world, who)
+      const node = pickServingNode(world, who)
       if (!node) return undefined
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       const host = world.newHost({ hasOwnName: true })
       if (alone < 0.7) cutOffSilently(world, node, ends)
       world.start(host, cloneOf(node.directory))
@@ -30,15 +38,15 @@ export const fleetFaults = {
   },
   /**
    * A node restarts or is new, and is cut off. Then a failover loses its registration, so that its row is
-   * missing, or that of its last run. Now and then a person removes it.
+   * missing, or that of its last run. Now and then an operator removes it.
    */
   'registration lost': {
     forMs: [4000, 9000],
     losesWrites: true,
     begin(world, [who, how, then]) {
-      const former = servingBut(world, who)
+      const former = pickServingNode(world, who)
       if (!former || world.plan.settings.onStale === 'refuse') return undefined
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       if (how < 0.6) restart(world, former, how / 0.6)
       const find = () => world.nodes.find((one) => one.host === former.host && (how >= 0.6 || one !== former))
       const isKnown = (node = find()) =>
@@ -52,7 +60,7 @@ export const fleetFaults = {
     forMs: [300, 3000],
     sparesLinks: true,
     begin(world, [by, off]) {
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       activate(world, ends, { keyId: off < 0.15 ? null : world.keyFiles.add(), by })
       return ends.call
     },
@@ -63,23 +71,23 @@ export const fleetFaults = {
     isLong: true,
     sparesLinks: true,
     begin(world, [who, how, by]) {
-      const absent = servingBut(world, who)
+      const absent = pickServingNode(world, who)
       const mend = absent && withAdminApi(world, by, absent) && world.keyFiles.freeze(absent.host)
       if (!absent || !mend) return undefined
-      const [ends, absence] = [new Ends(), new Ends()]
+      const [ends, absence] = [new FaultCleanups(), new FaultCleanups()]
       ends.add(mend)
       ends.add(absence.call)
       absence.add(world.breakLinks())
-      takeAway(world, absent, how, absence)
+      makeUnreachable(world, absent, how, absence)
       activate(world, ends, { keyId: world.keyFiles.add(), by, absent, onActive: absence.call })
       return ends.call
     },
   },
-  /** A node restarts without the active key, which seals its copy too. */
+  /** A node restarts without the active key, which encrypts its copy too. */
   'key lost': {
     forMs: [500, 6000],
     begin(world, [who, how]) {
-      const node = servingBut(world, who)
+      const node = pickServingNode(world, who)
       const { key_id: keyId } = world.datastore.head.sealing.activation
       const mend = node && keyId !== null && world.keyFiles.freeze(node.host, keyId)
       if (!node || !mend) return undefined
@@ -89,7 +97,7 @@ export const fleetFaults = {
   },
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
-function takeAway(world: World, node: SimulatedNode, how: number, ends: Ends): void {
+function makeUnreachable(world: World, node: SimulatedNode, how: number, ends: FaultCleanups): void {
   const { host, process, directory } = node
   if (how < 0.5) {
     process.kill()
@@ -101,21 +109,21 @@ function takeAway(world: World, node: SimulatedNode, how: number, ends: Ends): v
   } else cutOffSilently(world, node, ends)
 }
 
-function cutOffSilently(world: World, { host }: SimulatedNode, ends: Ends): void {
+function cutOffSilently(world: World, { host }: SimulatedNode, ends: FaultCleanups): void {
   ends.add(world.disturb([host]))
   isolate(world, host, ends)
 }
 
 interface Rotation {
   readonly keyId: string | null
-  /** A draw for the node that is asked. */
+  /** A random number that picks the node that gets the request. */
   readonly by: number
   readonly absent?: SimulatedNode
   readonly onActive?: () => void
 }
 
 /** Tries until the key is active or the fault is over. */
-function activate(world: World, ends: Ends, rotation: Rotation): void {
+function activate(world: World, ends: FaultCleanups, rotation: Rotation): void {
   const node = withAdminApi(world, rotation.by, rotation.absent)
   const retry = () => world.scheduler.after(retryMs, () => ends.areOver || activate(world, ends, rotation))
   if (!node) return void retry()
@@ -127,7 +135,7 @@ function activate(world: World, ends: Ends, rotation: Rotation): void {
   })
 }
 
-/** Nodes that are gone cannot confirm the key, so they are removed first, as the refusal advises. */
+/** Nodes that are gone cannot confirm the key, so they are removed first, as the error message advises. */
 async function activateBy(world: World, node: SimulatedNode, { keyId, absent, onActive }: Rotation) {
   const isPresent = (name: string) => world.nodes.some((one) => one !== absent && one.directory.name === name)
   for (const { name, status } of world.datastore.nodes.values())
@@ -145,7 +153,7 @@ function withAdminApi(world: World, draw: number, but?: SimulatedNode): Simulate
   return nodes[Math.floor(draw * nodes.length)]
 }
 
-function loseRegistration(world: World, node: SimulatedNode, then: number, ends: Ends): void {
+function loseRegistration(world: World, node: SimulatedNode, then: number, ends: FaultCleanups): void {
   const { datastore, server, scheduler } = world
   const { host, name, life } = node
   ends.add(world.disturb([host]))

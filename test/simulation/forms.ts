@@ -1,4 +1,5 @@
-// The simulated forms of what an agent needs of the datastore, statement for statement as those in Postgres.
+// Simulated implementations of the datastore interfaces that an agent (a node's main thread) needs. They
+// match the Postgres ones statement for statement.
 
 import { isDeepStrictEqual } from 'node:util'
 import { codeOf } from '../../src/base/errors.ts'
@@ -43,7 +44,7 @@ import type { Session, SessionWatcher, Statement } from './session.ts'
 import { SimulatedSharedCommits } from './shared-commits.ts'
 import { Changes, rowsOf, type Tables } from './tables.ts'
 
-export function simulatedForms(session: Session, watcher = session.watcher): MeshDatastore {
+export function simulatedMeshDatastore(session: Session, watcher = session.watcher): MeshDatastore {
   return {
     log: {
       head: () => session.ask(({ head }) => stampOf(head)),
@@ -68,12 +69,12 @@ export function simulatedForms(session: Session, watcher = session.watcher): Mes
   }
 }
 
-/** What a watcher is told of who reads which keys a table has. */
+/** The key that is reported to a watcher when a node reads the list of a table's keys. */
 export function keysOf(table: string): string {
   return `keys of ${table}`
 }
 
-/** The key under which a watcher learns that a whole table was read for the local copy. */
+/** The key that is reported to a watcher when a whole table was read for the local copy. */
 export function copyOf(table: string): string {
   return `copy of ${table}`
 }
@@ -176,7 +177,7 @@ export class SimulatedStore extends SimulatedReader implements Store {
     return source === 'primary' ? this.#session.ask(read) : this.#session.askReplica(read)
   }
 
-  /** Of one snapshot, in two steps: things happen in between. */
+  /** Reads one snapshot in two steps, so that other events can happen in between. */
   async scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {
     const state = await this.#session.ask((datastore) => {
       const { head } = datastore
@@ -238,7 +239,7 @@ class SimulatedTransaction extends SimulatedReader implements StoreTransaction {
   readonly #execute: Statement
   readonly #writes: Write[] = []
   readonly written: WrittenRow[] = []
-  /** Of the first violated constraint. */
+  /** The error of the first violated constraint. */
   failure: unknown
 
   constructor(datastore: Datastore, execute: Statement) {
@@ -343,7 +344,7 @@ function findLocked(changes: Changes, entity: Table, locked: Row): Row | null {
   return row && isDeepStrictEqual(row, locked) ? row : null
 }
 
-/** The rows under any of these keys, those among them that are in every list of the lookup. */
+/** Returns the rows that match any of these keys, including those that belong to every list of the lookup. */
 function follow(tables: Tables, from: readonly Row[], relations: readonly Relation[]): RelatedRows[] {
   return relations.flatMap(({ column, entity, lookup, next }) =>
     from.flatMap(({ [column]: key }) => {
@@ -448,7 +449,7 @@ export class SimulatedRegistry implements Registry {
       const row = datastore.nodes.get(name)
       standing = row?.life ?? undefined
       const isHeld = row?.life === life && row.status !== 'left'
-      // A server that takes no changes says so before it says anything else.
+      // A server that accepts no writes reports that before any other error.
       const refusal = this.#session.server.refusalOfWrites()
       if (refusal) throw refusal
       if (isHeld) datastore.touchNode(name, { last_seen: datastore.now(), applied })
@@ -526,7 +527,7 @@ export class SimulatedRegistry implements Registry {
   }
 }
 
-/** Also by hand, with psql. False when there is no such node. */
+/** Also simulates a manual removal with psql. Returns false if there is no such node. */
 export function forceLeave(datastore: Datastore, name: string): boolean {
   const isThere = datastore.nodes.has(name)
   if (datastore.nodes.get(name)?.status === 'left') datastore.touchNode(name, { last_seen: datastore.now() })

@@ -1,4 +1,5 @@
-// The two ends of a link in a simulated node: the real carrier and the real uplink, on simulated sockets.
+// The two ends of a link in a simulated node: the real control plane side and the real data plane uplink, on
+// simulated sockets.
 
 import type { Clock } from '../../src/base/clock.ts'
 import { codeOf } from '../../src/base/errors.ts'
@@ -29,7 +30,7 @@ import type { Agent } from '../../src/node/agent/agent.ts'
 import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
 import { rowWriter } from '../../src/node/workers/row-writer.ts'
 import type { State } from './datastore.ts'
-import { simulatedForms, watchPages } from './forms.ts'
+import { simulatedMeshDatastore, watchPages } from './forms.ts'
 import type { Process } from './process.ts'
 import type { Server, Session, SessionWatcher } from './session.ts'
 import { SimulatedWire } from './wire.ts'
@@ -52,7 +53,7 @@ export interface Machine {
   readonly logger: Logger
 }
 
-/** The oracle must not count the calls of data planes as the carrier's own. */
+/** The oracle must not count the calls of data planes as the control plane's own. */
 const unwatched: SessionWatcher = {
   read() {},
   listens() {},
@@ -66,7 +67,7 @@ function unsimulated(): never {
   throw new TypeError('an agent does not use this part of a carrier')
 }
 
-export function carrierOf(
+export function controlPlaneOf(
   machine: Machine,
   session: Session,
   agent: Agent,
@@ -76,7 +77,7 @@ export function carrierOf(
   const entities = () => options.entities
   const isUnreachable = () => agent.isUnreachable()
   const calls = new ControlPlaneCalls({
-    ...simulatedForms(session, unwatched),
+    ...simulatedMeshDatastore(session, unwatched),
     gate: session.gate,
     inspect: () => session.inspect(),
     cluster: agent.cluster,
@@ -108,7 +109,7 @@ export function carrierOf(
     notes: { read: unsimulated, noteOtherCluster: unsimulated },
     suspects: { readAll: unsimulated, readOne: unsimulated },
   })
-  reportRefusals(calls, logger)
+  reportRejections(calls, logger)
   const carrier = new ControlPlane({
     streams: wireOf(machine),
     permits: { connect: unsimulated },
@@ -124,8 +125,8 @@ export function carrierOf(
   return carrier
 }
 
-/** Retries and reloads hide a call that does not fit its schema, so the run fails at the refusal. */
-function reportRefusals(calls: ControlPlaneCalls, logger: Logger): void {
+/** Retries and reloads hide a call that does not fit its schema, so the run fails at the rejection. */
+function reportRejections(calls: ControlPlaneCalls, logger: Logger): void {
   const answer = calls.handleCall.bind(calls)
   calls.handleCall = (method, params) => {
     const answering = answer(method, params)
@@ -174,7 +175,7 @@ export class SimulatedDataPlane {
   }
 }
 
-/** Tells the oracle what `Session` tells it of a node with Postgres. */
+/** Reports a data plane's reads to the oracle, as `Session` does for a node with Postgres. */
 function watched(
   datastore: AgentDatastore,
   watcher: SessionWatcher,

@@ -1,5 +1,6 @@
-// A client that gives up on a write, or is told that its outcome is unknown, and then writes the same row
-// again. The claim `order`: once the later write is answered, the abandoned one no longer changes the row.
+// A client that gives up on a write, or gets an unknown outcome, and then writes the same row again. It
+// checks the invariant `order`: once the later write has returned, the abandoned write no longer changes the
+// row.
 import { codeOf, TroopError } from '../../src/base/errors.ts'
 import { silentLogger } from '../../src/base/logs/logger.ts'
 import type { Random } from '../../src/base/random.ts'
@@ -14,9 +15,9 @@ import type { World } from './world.ts'
 
 type Method = 'POST' | 'PUT' | 'PATCH' | 'DELETE'
 
-/** A write has reached the datastore by then, even if the answers to its reads were slow. */
+/** A write has reached the datastore by then, even if the responses to its reads were slow. */
 const patienceMsMin = 250
-/** The stall must outlast this. After a shorter one, a write that was left out starts over unchecked. */
+/** The stall must outlast this. After a shorter one, a write that was left out restarts unchecked. */
 const stallMsMin = 900
 const attemptsMax = 4
 
@@ -88,7 +89,7 @@ export class ImpatientClient {
     }
   }
 
-  /** Half of the clients wait for the node's answer, which may be that the outcome is unknown. */
+  /** Half of the clients wait for the node's response, which may be that the outcome is unknown. */
   async #abandon(node: SimulatedNode, method: Method): Promise<void> {
     const patienceMs = pick(this.#random, [
       patienceMsMin,
@@ -100,7 +101,9 @@ export class ImpatientClient {
     await Promise.race([answer, this.#sleep(patienceMs)])
   }
 
-  /** Repeats a write until it is answered. Returns the row's serial after it, or null if there is no row. */
+  /**
+   * Repeats a write until it gets a response. Returns the row's serial after it, or null if there is no row.
+   */
   async #insist(method: Method, nodes: readonly SimulatedNode[]): Promise<string | null | undefined> {
     for (let attempt = 0; attempt < attemptsMax && !this.#world.workload.isResting; attempt++) {
       const node = pick(this.#random, nodes)

@@ -1,7 +1,7 @@
-// The keys of the keyring, as people hand them out to the machines of a world.
+// The keys of the keyring, as operators distribute them to the simulated machines.
 import { SealingKey } from '../../src/base/keyring.ts'
 import type { Random } from '../../src/base/random.ts'
-import { chanceFor } from './chance.ts'
+import { randomFor } from './chance.ts'
 import type { World } from './world.ts'
 
 export class KeyFiles {
@@ -14,7 +14,7 @@ export class KeyFiles {
 
   constructor(world: World) {
     this.#world = world
-    this.#random = chanceFor(world.plan.seed, 'keys')
+    this.#random = randomFor(world.plan.seed, 'keys')
   }
 
   /** Returns the setting `keyring_keys` of a machine. */

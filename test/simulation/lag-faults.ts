@@ -1,5 +1,5 @@
 // A data plane misses changes, and returns during an outage to control planes that no longer have the events.
-import { cutFromNodes, Ends, once } from './ambush-steps.ts'
+import { cutFromNodes, FaultCleanups, once } from './ambush-steps.ts'
 import { cutOff, restart } from './copy-faults.ts'
 import type { FaultSpec } from './faults.ts'
 import type { SimulatedNode } from './node.ts'
@@ -20,13 +20,13 @@ export const lagFaults = {
       const candidates = world.nodes.filter((one) => one.dataPlane && one.directory.disk && one.serves())
       const dataPlane = candidates[Math.floor(who * candidates.length)]
       if (!dataPlane) return undefined
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       const later = (delayMs: number, act: () => void) =>
         scheduler.after(delayMs, () => ends.areOver || act())
       const controlPlanes = () => world.nodes.filter(({ host }) => world.carriers.includes(host))
       const writer = variant < 0.33 && world.carriers.length > 1 ? world.carriers[0] : undefined
       ends.add(world.disturb())
-      const comeBack = goAway(world, dataPlane, how)
+      const comeBack = makeUnreachable(world, dataPlane, how)
       ends.add(comeBack)
 
       for (let atMs = 200; atMs < (writer ? 2 * outageAtMs : restartAtMs); atMs += writeGapMs)
@@ -46,9 +46,9 @@ export const lagFaults = {
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
 /** Cuts the node off, kills it or stops it. Returns the call that brings it back. */
-function goAway(world: World, node: SimulatedNode, how: number): () => void {
+function makeUnreachable(world: World, node: SimulatedNode, how: number): () => void {
   if (how < 0.4) {
-    const cut = new Ends()
+    const cut = new FaultCleanups()
     cutFromNodes(world, node.host, cut)
     return cut.call
   }

@@ -1,4 +1,5 @@
-// The claim `current`: no data plane stays behind a control plane that it can reach and that can sponsor it.
+// Checks the invariant `current`: no data plane stays behind a control plane that it can reach and that can
+// sponsor it (supply its configuration during an outage).
 import type { State } from './datastore.ts'
 import type { SimulatedNode } from './node.ts'
 import type { CopyFile } from './storage.ts'

@@ -1,5 +1,5 @@
-// Situations that are worth having been in, counted over all seeds. What a world sees from outside tells of
-// them: lines of nodes' logs, their counts, answers. A soak that never was in one of these says so, and
+// Counts, over all seeds, the situations that a simulation run should cover. They are detected from the
+// outside: in the nodes' logs, counters and responses. A soak run that misses one of them reports that and
 // fails.
 import { faultKinds } from './faults.ts'
 
@@ -60,10 +60,10 @@ export const situations: readonly string[] = [
   'said: node name taken over: previous owner does not answer',
 ]
 
-/** Fewer seeds can't be expected to have been everywhere. */
+/** Fewer seeds cannot be expected to cover all situations. */
 export const soakSeedsMin = 1000
 
-export class Marks {
+export class SituationCounts {
   readonly counts = new Map<string, number>()
 
   note(situation: string, times: number | undefined = 1): void {

@@ -1,13 +1,13 @@
-// That the oracle sees what it is there to see: some mistakes here, all of them with npm run
-// simulate:mutants.
+// Checks that the simulation's oracle detects injected protocol mistakes. A few are tested here, and all of
+// them by `npm run simulate:mutants`.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { root } from '../support/sources.ts'
 import { mutations } from './mutations.ts'
-import { Workshop } from './workshop.ts'
+import { MutationSandbox } from './workshop.ts'
 
-/** Those that take a seed or two. */
+/** The mistakes that are found within one or two seeds. */
 const quick = [
   'the old key of a renamed row stays cached',
   'an unknown entry is reported as absent',
@@ -27,7 +27,7 @@ describe('faults injected into the protocol', () => {
   })
 
   it('detects each fault within a few seeds', async () => {
-    const workshop = await Workshop.open(40)
+    const workshop = await MutationSandbox.open(40)
     try {
       for (const mutation of mutations.filter(({ mistake }) => quick.includes(mistake))) {
         const { mistake, seeds } = await workshop.try(mutation, 1)

@@ -1,30 +1,30 @@
-// Machines, and TCP between them: late, stalled, cut in one direction or both, broken off. What is sent on
-// one connection arrives in order or not at all; connections overtake each other.
+// Simulated machines and TCP between them. Connections can be slow, stalled, cut in one or both directions,
+// or reset. Data on one connection arrives in order or not at all, but connections can overtake each other.
 import { EventEmitter } from 'node:events'
 import type { Duplex } from 'node:stream'
 import { type Address, formatAddress } from '../../src/base/net/address.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Process } from './process.ts'
-import type { Appointment } from './queue.ts'
+import type { ScheduledEvent } from './queue.ts'
 import type { Scheduler } from './scheduler.ts'
 
-/** One way, in ms; one message in a hundred takes ten times as long. */
+/** The one-way latency in ms. One message in a hundred takes ten times as long. */
 const latencyMs = { least: 0.1, most: 2 } as const
 
-/** A connection of which nothing arrives for so long is given up by the system that sends. */
+/** The sender's OS drops a connection on which nothing is delivered for this long. */
 const giveUpMs = 20_000
 
-/** The longest wait until a system sends again what got lost, once it could arrive. */
+/** The longest wait until the OS retransmits lost data, once the path works again. */
 const resendMostMs = 2500
 
-/** What a stream takes before it asks to wait. */
+/** The bytes that a stream buffers before it signals backpressure. */
 const highWaterBytes = 64 << 10
 
-/** From one machine to another. */
-interface Way {
-  /** How many faults say that nothing passes. */
+/** The state of the path from one machine to another. */
+interface NetworkPath {
+  /** The number of active faults that block this path. */
   cuts: number
-  /** What everything takes longer, at the most. */
+  /** The maximum additional latency. */
   slowMs: number
 }
 
@@ -36,9 +36,9 @@ interface Listening {
 export class Network {
   readonly scheduler: Scheduler
   readonly #random: Random
-  /** By where from and where to. */
-  readonly #ways = new Map<string, Map<string, Way>>()
-  /** Where messages wait to be sent again. */
+  /** The paths, by source and destination. */
+  readonly #paths = new Map<string, Map<string, NetworkPath>>()
+  /** The pipes whose messages wait for retransmission. */
   readonly #stalled = new Set<Pipe>()
   readonly #streams = new Set<SimulatedStream>()
   readonly #ports = new Map<string, Listening>()
@@ -49,7 +49,7 @@ export class Network {
     this.#random = random
   }
 
-  /** Nothing passes from one machine to another until the call that is returned. */
+  /** Blocks all traffic from one machine to another until the returned function is called. */
   cut(from: string, to: string): () => void {
     const way = this.#way(from, to)
     way.cuts++
@@ -75,7 +75,7 @@ export class Network {
     )
   }
 
-  /** Breaks the connections between two machines; each end learns it by itself. */
+  /** Breaks the connections between two machines; each end detects that independently. */
   reset(one: string, other: string): void {
     for (const stream of [...this.#streams]) {
       const ends = [stream.host, stream.peerHost]
@@ -83,7 +83,7 @@ export class Network {
     }
   }
 
-  latency({ slowMs }: Way): number {
+  latency({ slowMs }: NetworkPath): number {
     const usual = latencyMs.least + (latencyMs.most - latencyMs.least) * this.#random.fraction()
     const once = this.#random.fraction() < 0.01 ? usual * 10 : usual
     return slowMs > 0 ? once + slowMs * this.#random.fraction() : once
@@ -127,7 +127,7 @@ export class Network {
   ): { abort(): void } {
     let isOver = false
     const fail = (code: string) => {
-      if (!isOver) process.hand(() => outcome.failed(Object.assign(new Error(code), { code })))
+      if (!isOver) process.deliver(() => outcome.failed(Object.assign(new Error(code), { code })))
       isOver = true
     }
     const there = this.pipe(host, address.host, () => fail('ETIMEDOUT'))
@@ -145,17 +145,17 @@ export class Network {
         pipe: back,
       })
       ours.join(theirs)
-      // Until it is opened nobody hears what becomes of it.
+      // Until the connection is opened, nothing listens to its events.
       const unheard = () => undefined
       ours.on('error', unheard)
-      listening.process.hand(() => listening.accept(theirs as unknown as Duplex, from))
+      listening.process.deliver(() => listening.accept(theirs as unknown as Duplex, from))
       back.send(() => {
         if (ours.destroyed) return fail('ECONNRESET')
         ours.off('error', unheard)
         stream = ours
         if (isOver) ours.destroy()
         else if (ours.destroyed) fail('ECONNRESET')
-        else process.hand(() => outcome.opened(ours as unknown as Duplex))
+        else process.deliver(() => outcome.opened(ours as unknown as Duplex))
       })
     })
     return {
@@ -166,9 +166,9 @@ export class Network {
     }
   }
 
-  #way(from: string, to: string): Way {
-    const ways = this.#ways.get(from) ?? new Map<string, Way>()
-    this.#ways.set(from, ways)
+  #way(from: string, to: string): NetworkPath {
+    const ways = this.#paths.get(from) ?? new Map<string, NetworkPath>()
+    this.#paths.set(from, ways)
     const way = ways.get(to) ?? { cuts: 0, slowMs: 0 }
     ways.set(to, way)
     return way
@@ -177,15 +177,15 @@ export class Network {
 
 /** Messages in one direction of one connection: in order, and held back while nothing passes. */
 export class Pipe {
-  readonly way: Way
+  readonly way: NetworkPath
   readonly #network: Network
   #broken: () => void
   #lastArrival = 0
   #held: (() => void)[] = []
   #heldSince = 0
-  #giveUp: Appointment | undefined
+  #giveUp: ScheduledEvent | undefined
 
-  constructor(network: Network, way: Way, broken: () => void) {
+  constructor(network: Network, way: NetworkPath, broken: () => void) {
     this.#network = network
     this.way = way
     this.#broken = broken
@@ -195,7 +195,7 @@ export class Pipe {
     this.#broken = broken
   }
 
-  /** @param delayMs  for which the sender takes its time; nothing that is sent meanwhile overtakes it */
+  /** @param delayMs  the sender's own delay. Messages that are sent meanwhile do not overtake this one. */
   send(arrive: () => void, delayMs = 0): void {
     if (this.#held.length > 0 || this.way.cuts > 0) {
       this.#hold(arrive)
@@ -209,7 +209,7 @@ export class Pipe {
     })
   }
 
-  /** Something passes again: what was held arrives after a while. */
+  /** The path works again, so the held messages arrive after a delay. */
   resend(): void {
     const { scheduler } = this.#network
     scheduler.after(this.#network.resendDelay(scheduler.now - this.#heldSince), () => {
@@ -220,7 +220,7 @@ export class Pipe {
     })
   }
 
-  /** Nothing that is held arrives any more. */
+  /** Discards the held messages. */
   drop(): void {
     this.#release()
   }
@@ -247,7 +247,7 @@ interface StreamOptions {
   readonly process: Process
   readonly host: string
   readonly peerHost: string
-  /** To the other end. */
+  /** The pipe to the other end. */
   readonly pipe: Pipe
 }
 
@@ -275,7 +275,7 @@ class SimulatedStream extends EventEmitter {
     this.#pipe = pipe
     pipe.onBroken(() => this.break('ETIMEDOUT'))
     network.noteStream(this, true)
-    // The system of a machine whose process has died closes what it had open.
+    // The OS closes the connections of a process that has died.
     this.#forgetDeath = process.onDeath(() => this.destroy())
   }
 
@@ -308,16 +308,16 @@ class SimulatedStream extends EventEmitter {
     return this
   }
 
-  /** The system says that there is no connection any more. */
+  /** Simulates the OS reporting that the connection is lost. */
   break(code: string): void {
     if (this.destroyed) return
     this.#close(Object.assign(new Error(code), { code }))
   }
 
   #arrive(chunk: Buffer, from: SimulatedStream): void {
-    // Of a connection that this system knows nothing of any more.
+    // The data belongs to a connection that this machine has already closed.
     if (this.destroyed) return void this.#pipe.send(() => from.break('ECONNRESET'))
-    this.#process.hand(() => {
+    this.#process.deliver(() => {
       from.#taken(chunk.length)
       if (!this.destroyed) this.emit('data', chunk)
     })
@@ -327,13 +327,13 @@ class SimulatedStream extends EventEmitter {
     this.#unread -= bytes
     if (!this.writableNeedDrain || this.#unread > highWaterBytes / 2) return
     this.writableNeedDrain = false
-    this.#process.handLater(() => this.emit('drain'))
+    this.#process.deliverLater(() => this.emit('drain'))
   }
 
   #hearEnd(): void {
     if (this.destroyed) return
     this.#hasHeardEnd = true
-    this.#process.hand(() => {
+    this.#process.deliver(() => {
       if (this.destroyed) return
       this.emit('end')
       if (!this.writable) this.#close()
@@ -346,8 +346,8 @@ class SimulatedStream extends EventEmitter {
     this.writable = false
     this.#network.noteStream(this, false)
     this.#forgetDeath()
-    this.#process.handLater(() => {
-      // One that broke before anybody had it is told of as a connection that could not be made.
+    this.#process.deliverLater(() => {
+      // A connection that broke before it was handed over is reported as a failed connection attempt.
       if (error && this.listenerCount('error') > 0) this.emit('error', error)
       this.emit('close')
     })

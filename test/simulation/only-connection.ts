@@ -1,4 +1,4 @@
-// The one connection of a process while the datastore refuses further ones. Statements and transactions take
+// The one connection of a process while the datastore rejects further ones. Statements and transactions take
 // turns on it, and notifications arrive only between them.
 import { type Clock, withTimeout } from '../../src/base/clock.ts'
 import { DatastoreError } from '../../src/datastore/postgres/errors.ts'

@@ -1,5 +1,6 @@
-// Knows every committed write, sees every node from outside, and says as soon as one of the claims does not
-// hold.
+// The simulation's oracle. It records every committed write, observes every node from the outside, and
+// reports as soon as an invariant ("claim") is violated. README.md lists the invariants, such as C1 to C9. A
+// node's `life` is the generation of its registration.
 
 import type { LogWatcher } from '../../src/admin/server/log-view.ts'
 import type { Row } from '../../src/base/json.ts'
@@ -18,14 +19,14 @@ import { ticket } from './hybrid.ts'
 import { LagOracle } from './lag-oracle.ts'
 import type { SimulatedNode } from './node.ts'
 import { RegistrationOracle } from './registration-oracle.ts'
-import type { Question } from './request.ts'
+import type { SimulatedRequest } from './request.ts'
 import { RestartOracle } from './restart-oracle.ts'
 import { RestoreOracle } from './restore-oracle.ts'
 import { keysOfGatewayRow, needsPlugin } from './routes.ts'
 import { SponsorOracle } from './sponsor-oracle.ts'
 import { rowsOf, type Tables } from './tables.ts'
 import { hasTarget, upstreamIdOf } from './targets.ts'
-import { answerAt, isAtOrAfter, keysFor, valueAt } from './truth.ts'
+import { expectedResultAt, isAtOrAfter, keysFor, valueAt } from './truth.ts'
 import type { World } from './world.ts'
 
 type PlacedChange = Parameters<LogWatcher['apply']>[0][number]
@@ -63,23 +64,23 @@ export interface Violation {
   readonly atMs: number
 }
 
-/** What one process has been seen to do. */
+/** The observed history of one process. */
 interface Record {
-  /** The states that it had applied, one after the other. */
+  /** The states that the process has applied, in order. */
   readonly states: State[]
-  /** Names and lives that it held, and from when to when. */
+  /** The names and generations that the process has held, and from when to when. */
   readonly lives: { readonly name: string; readonly life: Position; readonly fromMs: number; toMs: number }[]
-  /** The last join on whose account it must prove what it holds, and when it applied that. */
+  /** The last join that requires the process to revalidate its cache, and when it applied that join. */
   joined: { readonly state: State; readonly dueMs: number } | undefined
-  /** The registration that ended its start; undefined before. */
+  /** The generation of the registration that completed its start. Undefined before that. */
   startLife?: Position
-  /** What was true when its last read of a key, or of the table of APIs, was carried out. */
+  /** The datastore's state when the process last read each key, or the table of APIs. */
   readonly reads: Map<string, State>
   /** The cached value of a key when it was last read. */
   readonly heldAtRead: Map<string, unknown>
   /**
-   * How often it began to load everything, and how often it had: what is answered in between is answered from
-   * what it drops.
+   * How many full reloads the process has begun, and how many it has finished. In between, it responds from
+   * the data that it is about to drop.
    */
   loads: number
   /** Why it began its last full reload. */
@@ -87,38 +88,43 @@ interface Record {
   /** True if it has fetched the copy of a control plane, which it then loads like its own. */
   hasTransferred?: boolean
   lastJump?: { readonly from: State | undefined; readonly atMs: number }
-  /** Whether it has found that a history was lost, and has not registered since: then its life is over. */
+  /**
+   * True if the process has detected a lost history and has not registered since, so its generation has
+   * ended.
+   */
   isOutlived: boolean
-  /** Since when it hears notifications; undefined when it does not. */
+  /** Since when the process receives notifications. Undefined if it does not. */
   listensSinceMs: number | undefined
   /** When it last read the log. */
   pulledAtMs: number
 }
 
 /**
- * A change is everywhere after this, where nothing is wrong: notified, pulled and applied, a page after the
- * other.
+ * Without faults, a change has reached all nodes after this time: notified, pulled and applied, page by page.
  */
 const spreadMs = 900
-/** As soon as a node listens again, it asks for what it has not heard of. */
+/** As soon as a node listens again, it fetches the events that it has missed. */
 const catchUpMs = 200
-/** A node that has learnt that its life is over has registered anew. */
+/** A node that has detected the end of its generation has registered again after this time. */
 const renewalMs = 900
-/** Purges of joins that come together are one; then the router is read again. */
+/**
+ * The time for revalidation after a join. Joins that arrive together cause one purge, and then the router is
+ * reloaded.
+ */
 const proofMs = 1100
 /** Above eight members, a node first waits for further joins, and then for its turn. */
 const batchMs = (members: number) => (members > 8 ? 10_000 + 100 * members : 0)
 const reloadMs = 3000
-/** Nodes that can reach each other have met after this. */
+/** Nodes that can reach each other have connected after this time. */
 const calmMs = 3000
 /**
- * As src/proxy/pipeline/request-resolver.ts has it: a request that meets another change each time is given
- * up.
+ * As src/proxy/pipeline/request-resolver.ts does: a request that runs into another change at each attempt is
+ * abandoned.
  */
 const attemptsMax = 5
 /** As in src/proxy/balancing/health-monitor.ts. */
 const lingerMs = 100
-/** Clocks of different machines are not the same. */
+/** The tolerated difference between the clocks of different machines. */
 const clockSlackMs = 3
 
 export class Oracle {
@@ -131,16 +137,21 @@ export class Oracle {
   readonly #remembered: RegistrationOracle
   readonly #world: World
   readonly #records = new Map<SimulatedNode, Record>()
-  /** The newest write that was answered complete, when all nodes refuse, and when. */
+  /**
+   * The newest write that was reported as complete, and when. Only used if all nodes have `on_stale: refuse`.
+   */
   #complete: { readonly state: State; readonly atMs: number } | undefined
-  /** What each worker has answered: the last of how many states its node was at, after how many loads. */
+  /**
+   * For the requests that each worker has served: the number of states that its node had applied, and the
+   * number of reloads.
+   */
   readonly #answerable = new WeakMap<
     object,
     Map<string, { readonly states: number; readonly loads: number; readonly atMs: number }>
   >()
   /** The registrations of starts that have kept their copy, each with its host. */
   readonly #keptLives = new Set<string>()
-  /** The state that each node's last registration made. */
+  /** The state that each node's last registration created. */
   readonly #registrations = new WeakMap<SimulatedNode, State | undefined>()
   #historiesLost = 0
 
@@ -162,7 +173,7 @@ export class Oracle {
     this.#world.scheduler.halt()
   }
 
-  /** The datastore has lost writes: nobody is bound by what was promised of them. */
+  /** Called when the datastore has lost writes. The guarantees about those writes no longer apply. */
   forgetWrites(): void {
     this.#historiesLost++
     this.#remembered.onLoss()
@@ -189,7 +200,7 @@ export class Oracle {
       pulledAtMs: Number.NEGATIVE_INFINITY,
     }
     this.#records.set(node, record)
-    // Nobody is told before the catalog is.
+    // The catalog is notified before any other subscriber.
     const { catalog, cluster } = node.agent
     const apply = catalog.apply.bind(catalog)
     catalog.apply = (events) => {
@@ -209,7 +220,7 @@ export class Oracle {
     })
   }
 
-  /** It registered, or said that it did anew, and why. */
+  /** Called when the node has registered, or has reported a new registration with its reason. */
   registered(node: SimulatedNode, name: string, life: Position, why?: string): void {
     const { lives } = this.#recordOf(node)
     if (why === 'taken' && lives.at(-1)?.name === name) {
@@ -223,7 +234,7 @@ export class Oracle {
     lives.push({ name, life, fromMs: now, toMs: Number.POSITIVE_INFINITY })
   }
 
-  /** It registered for its start, at once or after it had resumed a life. */
+  /** Called when the node has registered for its start, immediately or after it had resumed a generation. */
   started(node: SimulatedNode, life: Position): void {
     const record = this.#recordOf(node)
     if (record.loads === 0) this.restores.checkFullStart(node)
@@ -231,9 +242,9 @@ export class Oracle {
     record.startLife = life
   }
 
-  /** It goes on with the life of an earlier process, which must have run on the same machine. */
+  /** The node resumes the generation of an earlier process, which must have run on the same machine. */
   #resumes(node: SimulatedNode, { name, life }: SavedRegistration): undefined {
-    // Its name is new, so no registration of its own has ended this life.
+    // Its name is new, so no registration of its own has ended this generation.
     if (life === sponsoredGeneration) return void this.registered(node, name, life)
     const wasHere = [...this.#records].some(
       ([{ host }, { lives }]) =>
@@ -249,23 +260,23 @@ export class Oracle {
     this.restores.onTransfer(node)
   }
 
-  /** It deletes all that it knows, to load it anew. */
+  /** Called when the node drops all its data for a full reload. */
   forgets(node: SimulatedNode, reason: unknown): void {
     const record = this.#recordOf(node)
     record.loads++
     record.loadReason = reason
-    // It may find out late, where it had heard of what was lost and had not got there.
+    // The node may detect the loss late, if it was notified of the lost events but had not applied them yet.
     if (reason === 'other-history' && this.#historiesLost > 0) record.isOutlived = true
     // In another history, a later registration can have a lower position.
     if (reason === 'other-history' && record.lives.length > 0) record.startLife = 0
   }
 
-  /** A read of its was carried out. */
+  /** Called when the datastore has executed a read of the node. */
   readBy(node: SimulatedNode, key: string, state: State): void {
     const { reads, heldAtRead } = this.#recordOf(node)
     heldAtRead.set(key, node.agent.catalog.read(key))
     const before = reads.get(key)
-    // A replica that is behind takes nothing back.
+    // A read from a lagging replica does not replace a newer recorded state.
     if (!before || state.position > before.position || !isAtOrAfter(before, state)) reads.set(key, state)
   }
 
@@ -284,12 +295,15 @@ export class Oracle {
     })
   }
 
-  /** It reads the log. */
+  /** Called when the node reads the log. */
   pulls(node: SimulatedNode): void {
     this.#recordOf(node).pulledAtMs = this.#world.scheduler.now
   }
 
-  /** It was told whether its life stands: if another does, under its name, it has to begin a new one. */
+  /**
+   * Called when a heartbeat has returned. If another generation holds the node's name, the node must register
+   * again.
+   */
   beat(node: SimulatedNode, life: Position, standing: Position | undefined): void {
     const record = this.#recordOf(node)
     const [current, histories] = [record.lives.at(-1), this.#historiesLost]
@@ -301,7 +315,10 @@ export class Oracle {
     })
   }
 
-  /** A server that nobody can listen to has taken over; `calm` is how it says that it is there. */
+  /**
+   * Called after a failover to a server that sends no notifications. `calm` is the call by which that server
+   * announces itself.
+   */
   failedOver(calm: () => void): void {
     const { datastore, nodes } = this.#world
     this.#expect(datastore.head, this.#foundMs, nodes, ({ host }) => !this.#world.isDisturbed(host, calm))
@@ -325,24 +342,24 @@ export class Oracle {
     // That lease passes to its next run, until the node has acknowledged a change.
     const hasCarriedLease = startLife || this.#keptLives.has(`${node.host} ${life}`)
     if (isResumed && (node.dataPlane || hasCarriedLease || node.settings.copy?.start === 'always')) return
-    // One whose registration was lost before it serves is as one that loses it afterwards: it registers anew,
-    // and catches up. Its new registration can have the position of the lost one.
+    // A node whose registration was lost before it serves behaves like one that loses it afterwards: it
+    // registers again, and catches up. Its new registration can have the position of the lost one.
     const isKept = this.#registrations.get(node) === this.#world.datastore.stateAt(life)
     const isFirst = lives.length === 1 && isKept && this.#world.datastore.nodes.get(name)?.life === life
     if (isFirst && position < life)
       this.fail('C2', `${node.label} serves at ${position}, registered at ${life}`)
   }
 
-  /** The node tells a writer that it has applied `stamp`. */
+  /** Called when the node acknowledges to a writer that it has applied `stamp`. */
   acknowledged(node: SimulatedNode, { digest }: Stamp): void {
     const state = this.#world.datastore.state(digest)
     const applied = this.#recordOf(node).states.at(-1)
-    // It may have moved to another history while the answer waited for the disk.
+    // It may have moved to another history while the acknowledgement waited for the disk.
     if (state && applied && isAtOrAfter(applied, state)) this.restarts.onAcknowledged(node, state)
   }
 
-  /** A request is sent; tells what is to be called with its answer. */
-  asked(node: SimulatedNode, worker: object, question: Question): (answer: string) => undefined {
+  /** Called when a request is sent. Returns the function to call with its response. */
+  asked(node: SimulatedNode, worker: object, question: SimulatedRequest): (answer: string) => undefined {
     const record = this.#recordOf(node)
     const from = record.states.length - 1
     const { scheduler } = this.#world
@@ -355,9 +372,10 @@ export class Oracle {
     return (answer) => {
       const what = () => `${node.label} answered ${question.path} with ${question.key}: ${answer}`
       const states = record.states.slice(from)
-      // Of what was asked for it can't tell any more what has become of it, where that was evicted meanwhile.
+      // If an entry was evicted meanwhile, the node can no longer determine how the looked-up value has
+      // changed.
       const hasChangedTooOften = states.length > attemptsMax
-      // The claim `health` checks that an exclusion has a cause, and C4 that it ends.
+      // The invariant `health` checks that an exclusion has a cause, and C4 that it ends.
       if (answer === '503' && (wasExcluded || agent.cluster.registration.excluded))
         return void this.#world.marks.note('request: refused by a node that cannot register')
       if (answer === '503' && states.some(isClosedAt))
@@ -373,10 +391,12 @@ export class Oracle {
         this.#world.marks.note('request: waited for a position')
       }
       // The upstream was deleted after the request had found it.
-      if (answer === '502' && states.some((state) => answerAt(state, question) === '404')) return
-      const fitting = states.filter((state) => answerAt(state, question) === answer && !isClosedAt(state))
+      if (answer === '502' && states.some((state) => expectedResultAt(state, question) === '404')) return
+      const fitting = states.filter(
+        (state) => expectedResultAt(state, question) === answer && !isClosedAt(state),
+      )
       if (fitting.length === 0) {
-        const wanted = states.map((state) => `${answerAt(state, question)} at ${state.position}`)
+        const wanted = states.map((state) => `${expectedResultAt(state, question)} at ${state.position}`)
         return this.fail(states.length > 1 ? 'C8' : 'C2', `${what()}; right would be ${wanted.join(' or ')}`)
       }
       this.#checkMinimum(question, fitting, what)
@@ -386,7 +406,7 @@ export class Oracle {
     }
   }
 
-  /** The first byte of a request leaves for a target. */
+  /** Called when the first byte of a request is sent to a target. */
   sentTo(node: SimulatedNode, target: string): undefined {
     const { marks, scheduler } = this.#world
     marks.note('request: to a target')
@@ -415,7 +435,7 @@ export class Oracle {
     )
   }
 
-  /** Whether no state from this one on has the target. */
+  /** Returns true if no state from this one on has the target. */
   #isRemovedSince(state: State, target: string): boolean {
     for (let later: State | undefined = this.#world.datastore.head; later; later = later.before) {
       if (hasTarget(later.tables, target)) return false
@@ -426,7 +446,7 @@ export class Oracle {
 
   /**
    * Servers stop as soon as the write that removes them is complete: these nodes must not wait for their
-   * answers.
+   * responses.
    */
   #checkOpenRequests(state: State, recipients: WriteResult['nodes'], what: string): void {
     for (const node of this.#world.nodes) {
@@ -443,7 +463,7 @@ export class Oracle {
     }
   }
 
-  /** An Admin API's answer to a write. */
+  /** Checks the Admin API's response to a write. */
   answered(
     node: SimulatedNode,
     { stamp, nodes: found }: WriteResult,
@@ -495,10 +515,10 @@ export class Oracle {
         return this.fail('C9', `${what}; somebody is left out after ${elapsedMs} ms, not ${dueMs}`)
       }
     }
-    // Whose directory was lost leaves a row that nobody speaks for until it expires; and nobody speaks for a
-    // life that has ended since, whoever has the name by now.
+    // A node that has lost its directory leaves a row that no process acknowledges for until it expires. No
+    // process acknowledges for an ended generation either, whichever node has the name now.
     const isMissing = (one: SimulatedNode) => {
-      // One that waits for an answer which got lost has not got its next one yet.
+      // A node that waits for a lost response has not received its next one yet.
       if (this.#world.isDisturbed(one.host)) return false
       const held = this.#recordOf(one).lives.at(-1)
       const isHeld = ({ name, life }: RegistrationRef) => name === held?.name && life === held.life
@@ -516,7 +536,7 @@ export class Oracle {
       this.fail('C9', `${what}; and nothing was wrong`)
   }
 
-  /** Returns the nodes that an answer counts without a row, since a failover may have lost their rows. */
+  /** Returns the nodes that a response counts without a row, since a failover may have lost their rows. */
   #doubted(
     node: SimulatedNode,
     state: State,
@@ -529,7 +549,7 @@ export class Oracle {
     const acknowledged = [...this.#records.values()]
       .flatMap(({ lives }) => lives)
       .filter(({ name, life }) => isDoubted(name) && !lagging.includes(name) && this.#has(name, life, state))
-      // A node may have had the write in two lives, and counts once.
+      // A node may have had the write in two generations, and counts once.
       .filter(({ name }, index, all) => all.findIndex((one) => one.name === name) === index)
       .slice(0, Math.max(0, of - found.length - named.length))
     return [...named, ...acknowledged].map(({ name, life }) => ({
@@ -540,14 +560,14 @@ export class Oracle {
     }))
   }
 
-  /** A data plane answers that it has issued a ticket. */
+  /** Called when a data plane responds that it has issued a ticket. */
   issued(node: SimulatedNode, serial: string): void {
     const hasIt = ({ tables }: State) => rowsOf(tables, ticket.name, { serial }).length > 0
     if (this.#world.isDisturbed(node.host) || this.#recordOf(node).states.some(hasIt)) return
     this.fail('once', `${node.label} has issued the ticket ${serial}, and has not applied it`)
   }
 
-  /** Whether a node serves in this life, and could say so. */
+  /** Returns true if a node serves in this generation, and could acknowledge. */
   #isThere({ name, life }: { readonly name: string; readonly life: Position }): boolean {
     return this.#world.nodes.some((node) => {
       const held = this.#recordOf(node).lives.at(-1)
@@ -556,14 +576,16 @@ export class Oracle {
     })
   }
 
-  /** Whether nothing is wrong, and all are where they belong, for so long that all have met. */
+  /**
+   * Returns true if no fault is active and all nodes are registered, for long enough that all have connected.
+   */
   isCalm(): boolean {
     const { nodes, datastore, scheduler } = this.#world
     const isAtHome = (node: SimulatedNode) => {
       const { name, life, fromMs } = this.#recordOf(node).lives.at(-1) ?? { name: '', life: 0, fromMs: 0 }
       if (this.#recordOf(node).isOutlived) return false
       const row = datastore.nodes.get(name)
-      // Who was made to leave has a row still, and knows of it with its next heartbeat at the latest.
+      // A forced-out node still has a row, and detects its removal at the latest with its next heartbeat.
       return row?.life === life && row.status !== 'left' && scheduler.now - fromMs > calmMs
     }
     return this.#world.isCalm(calmMs) && nodes.every(isAtHome)
@@ -575,7 +597,7 @@ export class Oracle {
     }
   }
 
-  /** When all that was wrong has been mended, and some time has passed. */
+  /** Runs the checks for the time when all faults have ended and the cluster has settled. */
   settled(): void {
     const { datastore, nodes, trace } = this.#world
     const { head } = datastore
@@ -590,7 +612,10 @@ export class Oracle {
     trace.say('world', 'has settled', { head: head.position })
   }
 
-  /** C5, as text: undefined when all views agree with each other and with what is. */
+  /**
+   * Describes a violation of C5. Returns undefined if all membership views agree with each other and with
+   * reality.
+   */
   disagreement(): string | undefined {
     const { nodes } = this.#world
     const names = nodes.map((node) => node.name).sort()
@@ -635,12 +660,15 @@ export class Oracle {
     this.#expect(state, this.#foundMs, others, ({ host }) => !this.#world.isDisturbed(host))
   }
 
-  /** Nobody need tell a node of a change: it looks for itself. */
+  /** The time in which a node finds a change by polling, without any notification. */
   get #foundMs(): number {
     return this.#world.plan.settings.heartbeatIntervalMs + spreadMs
   }
 
-  /** These nodes are to have a state after so long, if `can` says so then: nothing has kept them from it. */
+  /**
+   * Expects these nodes to reach a state within the time limit, if `can` then confirms that nothing has
+   * prevented it.
+   */
   #expect(
     state: State,
     forMs: number,
@@ -661,7 +689,10 @@ export class Oracle {
     })
   }
 
-  /** Whether nothing keeps the node from hearing what happened at a time, and has not for a while. */
+  /**
+   * Returns true if nothing keeps the node from being notified of what happened at a time, and nothing has
+   * for a while.
+   */
   #hears(node: SimulatedNode, atMs: number): boolean {
     const listensSinceMs = node.dataPlane ? node.servesSinceMs : this.#recordOf(node).listensSinceMs
     return (
@@ -701,7 +732,7 @@ export class Oracle {
     record.lastJump = { from: record.states.at(-1), atMs: this.#world.scheduler.now }
     record.states.push(state)
     record.loads++
-    // All was deleted, and is read anew in any case.
+    // The node has dropped everything, and reloads it in any case.
     record.joined = undefined
     if (record.hasTransferred || hasLoadedFromDatastore(record)) this.restarts.onLoaded(node, state)
     if (node.servesSinceMs !== undefined) this.restarts.checkAcknowledged(node, state)
@@ -714,7 +745,7 @@ export class Oracle {
     // A data plane that starts from its copy fetches only what it has missed.
     const { startLife, lives } = this.#recordOf(node)
     if (node.dataPlane && position <= (startLife ?? position)) return false
-    // The node's own join stands for those that it has missed while it was down.
+    // The node's own join covers those that it has missed while it was down.
     if (startLife === lives[0]?.life && position < (startLife ?? 0)) return false
     const isBack = old != null && old.status === 'alive' && old.life === row.life
     if (row.life !== null && !isBack) return false
@@ -736,7 +767,7 @@ export class Oracle {
   #checkPurge(
     node: SimulatedNode,
     record: Record,
-    question: Question,
+    question: SimulatedRequest,
     states: readonly State[],
     startMs: number,
     what: () => string,
@@ -757,7 +788,7 @@ export class Oracle {
     }
   }
 
-  #checkMinimum({ minPosition = 0 }: Question, fitting: readonly State[], what: () => string): void {
+  #checkMinimum({ minPosition = 0 }: SimulatedRequest, fitting: readonly State[], what: () => string): void {
     if (fitting.every(({ position }) => position < minPosition)) {
       this.fail('C2', `${what()}; it was to be ${minPosition} or later`)
     }
@@ -779,7 +810,7 @@ export class Oracle {
 
   #completed(state: State): void {
     const { scheduler, plan } = this.#world
-    // The answer may come when the datastore has lost the write.
+    // The response may come when the datastore has lost the write.
     if (this.#isLost(state)) return
     this.restarts.onComplete(state)
     if (plan.settings.onStale !== 'refuse') return
@@ -787,7 +818,7 @@ export class Oracle {
     this.#complete = { state, atMs: scheduler.now }
   }
 
-  #remember(worker: object, { text }: Question, { states, loads }: Record): void {
+  #remember(worker: object, { text }: SimulatedRequest, { states, loads }: Record): void {
     let answerable = this.#answerable.get(worker)
     if (!answerable) {
       answerable = new Map()
@@ -799,7 +830,7 @@ export class Oracle {
   #unanswered(
     node: SimulatedNode,
     worker: object,
-    question: Question,
+    question: SimulatedRequest,
     startMs: number,
     hasHadCopy: boolean,
     what: () => string,
@@ -809,10 +840,10 @@ export class Oracle {
     marks.note('request: 503')
     if (question.minPosition !== undefined || plan.settings.onStale === 'refuse') return
     if (this.#world.isCalm(12_000)) return this.fail('C7', `${what()}; and nothing was wrong`)
-    // It may have died over it.
+    // The worker may have died while it handled the request.
     if (!node.workers.some((one) => one === worker)) return
     if (hasHadCopy) return this.fail('C7', `${what()}; and its copy is complete`)
-    if (node.hasForgotten()) return
+    if (node.hasEvicted()) return
     // The first fault purges caches. An entry that a worker has read from the copy then depends on the copy.
     const had = (fault: string) => marks.counts.has(`fault: ${fault}`)
     const wasRepaired = had('row deleted without an event')
@@ -821,19 +852,20 @@ export class Oracle {
     const before = this.#answerable.get(worker)?.get(question.text)
     const state = record.states.at(-1)
     if (!before || !state || before.loads !== record.loads) return
-    // It may have been asked of the datastore already when an event told what is there.
+    // The query may already have been sent to the datastore when an event delivered the value.
     if (before.atMs > startMs) return
     const touched = record.states.slice(before.states).flatMap((later) => [...this.#touched(later)])
     const keys = keysFor(state, question)
     const keysThen = keysFor(record.states[before.states - 1] as State, question)
     if (keys.join() !== keysThen.join() || keys.some((key) => touched.includes(key))) return
-    // That there is no such key was told by the keys that there are, which are read again after a join or a
-    // repair.
+    // The key's absence came from the key filter, which is rebuilt after a join or a repair.
     if ((record.joined || wasRepaired) && keys.some((key) => valueAt(state, key) === null)) return
     this.fail('C7', `${what()}; it was answered before, and nothing of it has changed since`)
   }
 
-  /** C3: what the node holds under a key is what is true at what it has applied, or, read later, after it. */
+  /**
+   * C3: the node's cached value for a key matches its applied state, or a later state if it was read later.
+   */
   #checkEntry(node: SimulatedNode, state: State, key: string, claim: Claim): void {
     const held = node.agent.catalog.read(key)
     if (held === undefined) return
@@ -846,8 +878,8 @@ export class Oracle {
   }
 
   /**
-   * What a read has brought that is newer than a state which is about to be applied, and other than what was
-   * true then.
+   * Returns the cached read results that are newer than the state about to be applied, and that differ from
+   * that state's values.
    */
   #heldNewer(
     node: SimulatedNode,
@@ -858,7 +890,7 @@ export class Oracle {
       const read = reads.get(key)
       if (!read || read === state || !isAtOrAfter(read, state)) return []
       const held = node.agent.catalog.read(key)
-      // The read has brought nothing yet. The old entry equals its result if the value has changed back.
+      // The read has not returned yet. The old entry equals its result if the value has changed back.
       if (held === heldAtRead.get(key)) return []
       const text = JSON.stringify(held)
       const isNewer =
@@ -867,7 +899,7 @@ export class Oracle {
     })
   }
 
-  /** C3: an event that is older than what is held leaves it alone, or takes it away. */
+  /** C3: an event that is older than the cached value either leaves it unchanged, or evicts it. */
   #checkNotOlder(node: SimulatedNode, { key, text }: { key: string; text: string }, state: State): void {
     const held = node.agent.catalog.read(key)
     if (held === undefined || JSON.stringify(held) === text) return
@@ -904,7 +936,7 @@ export class Oracle {
     ]
   }
 
-  /** Whether a process that held this life when the write was there, or after that, has applied it. */
+  /** Returns true if a process that held this generation at or after the write has applied the write. */
   #has(name: string, life: Position, state: State): boolean {
     for (const { lives, states } of this.#records.values()) {
       if (!lives.some((one) => one.name === name && one.life === life && one.toMs >= state.at)) continue
@@ -914,7 +946,7 @@ export class Oracle {
   }
 }
 
-/** The lists that a plugin is in. */
+/** Returns the cache keys of the lists that contain a plugin. */
 function pluginKeys({ api_id, consumer_id }: Row, tables: Tables): string[] {
   if (consumer_id !== null) return [`consumer_plugins:${consumer_id}`]
   const apis = api_id === null ? [...(tables.get('apis')?.keys() ?? [])] : [api_id]
@@ -922,8 +954,8 @@ function pluginKeys({ api_id, consumer_id }: Row, tables: Tables): string[] {
 }
 
 /**
- * By the keys that there are, all of which were read since the join; what has become of the key since, the
- * log says.
+ * Returns true if the key's absence follows from the key filter, which was completely read since the join.
+ * The log supplies any later change of the key.
  */
 function wasKnownAbsent(record: Record, key: string): boolean {
   const { states, joined } = record

@@ -38,16 +38,16 @@ export interface SimulatedOutboundOptions {
   readonly onSend: (target: string) => void
 }
 
-/** A request that its target has not answered. */
+/** A request that its target has not responded to. */
 export interface OpenRequest {
   readonly target: string
-  /** True if a write that removes the target waits for the answer. */
+  /** True if a write that removes the target waits for the response. */
   readonly isShort: boolean
 }
 
 /** Some connections open slowly, so that the target can be removed meanwhile. In ms. */
 const connectMs = { usual: 3, slow: 400 } as const
-/** Time until a target answers, in ms. A write waits 100 ms for the short ones. */
+/** Time until a target responds, in ms. A write waits 100 ms for the short ones. */
 const answerMs = { short: 30, long: 500 } as const
 /** From a connection to the first byte, which goes out at the end of the event loop's iteration. */
 const iterationMs = 2
@@ -94,7 +94,7 @@ export class SimulatedOutbound implements Outbound {
     }
   }
 
-  /** Upstreams without targets answer at once. */
+  /** Upstreams without targets respond at once. */
   send(request: OutboundRequest, receiver: ResponseReceiver): Exchange {
     if (!this.#options.balancing.find(request.upstream.host)) return upstreams.send(request, receiver)
     const attempts = new Attempts(this.#context, request, receiver)
@@ -165,7 +165,7 @@ export class SimulatedOutbound implements Outbound {
     const ms = isShort ? between(random, 0, answerMs.short) : between(random, answerMs.short, answerMs.long)
     scheduler.after(ms, () => {
       this.open.delete(request)
-      process.hand(() => this.#isStopped || onAnswer())
+      process.deliver(() => this.#isStopped || onAnswer())
     })
   }
 }

@@ -1,5 +1,6 @@
 // A row that all copies have and the datastore lacks, as after a delete without an event. Once a node has
-// found it, C4 requires that all nodes drop it. No request asks for the row, so the other claims still hold.
+// found it, C4 requires that all nodes drop it. No request looks up the row, so the other invariants still
+// hold.
 import { withCopy } from './copy-faults.ts'
 import type { Disk } from './disk.ts'
 import type { FaultSpec } from './faults.ts'

@@ -1,9 +1,9 @@
-// What a seed means: a world, and what is to happen in it and when. Plain data, so that a part of it can be
-// left out.
+// The plan that follows from a simulation seed: a cluster, and which faults and writes happen in it and when.
+// It is plain data, so that shrinking can omit parts of it.
 
 import type { Random } from '../../src/base/random.ts'
 import { ambushes } from './ambushes.ts'
-import { between, chanceFor, pick, whole } from './chance.ts'
+import { between, pick, randomFor, randomInteger } from './chance.ts'
 import { copyFaults } from './copy-faults.ts'
 import { crowdFaults } from './crowd-faults.ts'
 import { type FaultKind, type FaultSpec, faultKinds, faultSpecs } from './faults.ts'
@@ -18,22 +18,25 @@ import { tamperFaults } from './tamper-faults.ts'
 import { targetWeights } from './targets.ts'
 import { type OperationKind, operationWeights } from './workload.ts'
 
-/** A fifth of the seeds have this fault. It is drawn apart, so that it does not change the other seeds. */
+/**
+ * A fifth of the seeds have this fault. It is drawn separately, so that it does not change the other seeds.
+ */
 const refusedConnections: FaultKind = 'datastore refuses further connections'
 
 /**
- * Something that goes wrong for a while. What is drawn decides whom it hits, by whoever is there at the time.
+ * A fault that lasts for a while. Its random numbers (`draws`) select its victims among the nodes that exist
+ * at that time.
  */
 export interface Fault {
   readonly id: number
   readonly atMs: number
   readonly forMs: number
   readonly kind: FaultKind
-  /** Each in [0, 1). */
+  /** Random numbers, each in [0, 1). */
   readonly draws: readonly [number, number, number]
 }
 
-/** A write, through whichever node. */
+/** A write, through any node. */
 export interface Operation {
   readonly id: number
   readonly atMs: number
@@ -45,7 +48,7 @@ export interface Operation {
 export interface Plan {
   readonly seed: number
   readonly nodes: number
-  /** So many of the last nodes are data planes, and then all others are control planes. Default: none. */
+  /** This many of the last nodes are data planes, and then all others are control planes. Default: none. */
   readonly dataPlanes?: number
   readonly settings: NodeSettings
   /** Whether clocks of nodes drift and are set. */
@@ -65,7 +68,7 @@ export interface PlanOptions {
   readonly hybrid?: boolean | undefined
   /** True to leave out fleets and crowds, so that a seed keeps a history that a test relies on. */
   readonly plain?: boolean | undefined
-  /** Those that may happen; undefined: what the seed says. */
+  /** The faults that may happen. If undefined, the seed decides. */
   readonly faults?: readonly FaultKind[] | undefined
   readonly unrestMs?: number | undefined
 }
@@ -73,17 +76,19 @@ export interface PlanOptions {
 interface FaultGroup {
   readonly name: string
   readonly faults: object
-  /** Returns the chance that a plan gets these faults. */
+  /** Returns the probability that a plan gets these faults. */
   readonly share: (plan: Plan) => number
 }
 
-/** Nodes start, meet and load; then it begins. */
+/** The time in which nodes start, connect and load, before faults and writes begin. */
 const warmUpMs = 1000
-/** They come on top of a seed's other faults, and more would leave too few nodes that serve. */
+/** Fleet faults come on top of a seed's other faults, and more would leave too few nodes that serve. */
 const fleetFaultsMax = 3
 const addedFaultsMax = 2
 
-/** Each group draws from numbers of its own, so that a new one leaves the other faults of a seed alone. */
+/**
+ * Each group draws from its own random stream, so that a new group leaves the other faults of a seed alone.
+ */
 const addedGroups: readonly FaultGroup[] = [
   { name: 'faults of crowds', faults: crowdFaults, share: () => 0.4 },
   {
@@ -109,7 +114,7 @@ export function planOf(options: PlanOptions): Plan {
 }
 
 function withFaults(plan: Plan, { name, faults, share }: FaultGroup): Plan {
-  const random = chanceFor(plan.seed, name)
+  const random = randomFor(plan.seed, name)
   const kinds = random.fraction() < share(plan) ? (Object.keys(faults) as FaultKind[]) : []
   const added = faultsOf(random, kinds, plan.unrestMs, plan.operations)
     .filter(({ id }) => id < addedFaultsMax)
@@ -123,9 +128,9 @@ function withTickets(plan: Plan): Plan {
   return { ...plan, settings: { ...plan.settings, hasTickets } }
 }
 
-/** Gives some writes company within a few ms, mostly on their own node, so that batches form. */
+/** Adds further writes to some writes within a few ms, mostly on their own node, so that batches form. */
 function withCrowds(plan: Plan): Plan {
-  const random = chanceFor(plan.seed, 'crowds')
+  const random = randomFor(plan.seed, 'crowds')
   const part = pick(random, [0, 0.1, 0.3])
   const companionOf = ({ atMs, draws: [node] }: Operation): Operation => ({
     ...pick(random, plan.operations),
@@ -134,7 +139,7 @@ function withCrowds(plan: Plan): Plan {
   })
   const added = plan.operations
     .filter(() => random.fraction() < part)
-    .flatMap((one) => Array.from({ length: 2 + whole(random, 4) }, () => companionOf(one)))
+    .flatMap((one) => Array.from({ length: 2 + randomInteger(random, 4) }, () => companionOf(one)))
     .filter(({ kind }) => !kind.endsWith('past all nodes'))
     .map((one, i) => ({ ...one, id: plan.operations.length + i }))
   return { ...plan, operations: [...plan.operations, ...added].sort((a, b) => a.atMs - b.atMs) }
@@ -143,7 +148,7 @@ function withCrowds(plan: Plan): Plan {
 /** Adds a keyring, a machine that lacks a plugin, the faults of fleets, and a large gateway. */
 function withFleet(plan: Plan, isLarge: boolean, options: PlanOptions): Plan {
   const { seed, nodes, unrestMs, operations } = plan
-  const random = chanceFor(seed, 'fleet')
+  const random = randomFor(seed, 'fleet')
   const part = pick(random, [0, 0, 0.4, 0.8])
   const kinds = options.faults
     ? []
@@ -153,7 +158,7 @@ function withFleet(plan: Plan, isLarge: boolean, options: PlanOptions): Plan {
     .map((fault) => ({ ...fault, id: plan.faults.length + fault.id }))
   const faults = [...plan.faults, ...added].sort((a, b) => a.atMs - b.atMs)
   const missingPlugin = {
-    host: hostOf(whole(random, nodes)),
+    host: hostOf(randomInteger(random, nodes)),
     name: pick(random, ['key-auth', 'request-termination']),
   }
   const settings = {
@@ -171,31 +176,31 @@ function enlarged({ copy, ...settings }: NodeSettings): NodeSettings {
 
 function plainPlanOf(options: PlanOptions, needsRoutes: boolean): Plan {
   const { seed } = options
-  const random = chanceFor(seed, 'plan')
+  const random = randomFor(seed, 'plan')
   const nodes = options.nodes ?? pick(random, [2, 3, 3, 3, 4, 5]) + (options.hybrid ? 1 : 0)
   const specs: Readonly<Record<FaultKind, FaultSpec>> = faultSpecs
   const isKept = !options.faults?.some((kind) => specs[kind].breaksRefusal)
   const isRefusing = random.fraction() < 0.25 && isKept
-  const unrestMs = options.unrestMs ?? unrestOf(random)
-  const copy = copySettingsOf(chanceFor(seed, 'copy'), options)
+  const unrestMs = options.unrestMs ?? faultPeriodOf(random)
+  const copy = copySettingsOf(randomFor(seed, 'copy'), options)
   const allowed = options.faults ?? [
     ...someFaults(random, isRefusing),
-    ...(copy ? someCopyFaults(chanceFor(seed, 'copy faults')) : []),
-    ...someRestoreFaults(chanceFor(seed, 'restore faults'), isRefusing),
-    ...(chanceFor(seed, 'connections').fraction() < 0.2 ? [refusedConnections] : []),
+    ...(copy ? someCopyFaults(randomFor(seed, 'copy faults')) : []),
+    ...someRestoreFaults(randomFor(seed, 'restore faults'), isRefusing),
+    ...(randomFor(seed, 'connections').fraction() < 0.2 ? [refusedConnections] : []),
   ]
-  // Drawn apart, so that the other seeds stay what they were before there were routes.
-  const hasRoutes = needsRoutes || chanceFor(seed, 'routes').fraction() < 0.5
-  const hasTargets = !hasRoutes && chanceFor(seed, 'targets').fraction() < 0.5
+  // Drawn separately, so that the other seeds stay as they were before routes were added.
+  const hasRoutes = needsRoutes || randomFor(seed, 'routes').fraction() < 0.5
+  const hasTargets = !hasRoutes && randomFor(seed, 'targets').fraction() < 0.5
   const settings = { ...settingsOf(random, isRefusing), hasRoutes, hasTargets, ...(copy && { copy }) }
   const replicaLagMs = random.fraction() < 0.3 ? between(random, 50, 800) : 0
   const clockRates = Array.from({ length: nodes }, () => 1 + (random.fraction() - 0.5) * 1e-4)
-  const operations = operationsOf(chanceFor(seed, 'operations'), unrestMs, settings)
-  const faults = faultsOf(chanceFor(seed, 'faults'), allowed, unrestMs, operations)
+  const operations = operationsOf(randomFor(seed, 'operations'), unrestMs, settings)
+  const faults = faultsOf(randomFor(seed, 'faults'), allowed, unrestMs, operations)
   return {
     seed,
     nodes,
-    dataPlanes: options.hybrid ? 1 + whole(chanceFor(seed, 'data planes'), nodes - 1) : 0,
+    dataPlanes: options.hybrid ? 1 + randomInteger(randomFor(seed, 'data planes'), nodes - 1) : 0,
     settings,
     clockRates,
     replicaLagMs,
@@ -206,8 +211,11 @@ function plainPlanOf(options: PlanOptions, needsRoutes: boolean): Plan {
   }
 }
 
-/** Mostly short, so that there are many; some stories take long. In ms. */
-function unrestOf(random: Random): number {
+/**
+ * Returns the duration of the fault period, in ms. It is mostly short, so that many seeds can run, but some
+ * scenarios need a long one.
+ */
+function faultPeriodOf(random: Random): number {
   return 1200 + 6800 * random.fraction() ** 3
 }
 
@@ -227,10 +235,7 @@ function settingsOf(random: Random, isRefusing: boolean): NodeSettings {
   }
 }
 
-/**
- * Some kinds of faults and not others, so that what they do together is seen, and what each does alone as
- * well.
- */
+/** Picks a subset of the fault kinds, so that seeds cover both combinations of faults and single kinds. */
 function someFaults(random: Random, isRefusing: boolean): FaultKind[] {
   const part = pick(random, [0, 0.15, 0.3, 0.6])
   const possible = possibleFaults(isRefusing).filter(
@@ -249,17 +254,17 @@ function someFaults(random: Random, isRefusing: boolean): FaultKind[] {
 
 function possibleFaults(isRefusing: boolean): FaultKind[] {
   const specs: Readonly<Record<FaultKind, FaultSpec>> = faultSpecs
-  // Nobody promises anything of a primary that comes back as an older one.
+  // There are no guarantees if a primary comes back with older data.
   return faultKinds.filter((kind) => !isRefusing || !(specs[kind].losesWrites || specs[kind].breaksRefusal))
 }
 
-/** A third of the seeds have some. */
+/** A third of the seeds have restore faults. */
 function someRestoreFaults(random: Random, isRefusing: boolean): FaultKind[] {
   const part = pick(random, [0, 0, 0, 0, 0.5, 1])
   return possibleFaults(isRefusing).filter((kind) => isOfRestores(kind) && random.fraction() < part)
 }
 
-/** Half of the seeds have copies, and all that are asked for a fault that needs one. */
+/** Half of the seeds have local copies, as do all seeds for which a fault that needs a copy is requested. */
 function copySettingsOf(random: Random, { faults = [], hybrid }: PlanOptions): CopySettings | undefined {
   if (
     random.fraction() < 0.5 &&
@@ -305,7 +310,7 @@ function isAmbush(kind: FaultKind): boolean {
   return Object.hasOwn(ambushes, kind)
 }
 
-/** From being asked for a write to its commit's answer, about, in ms. */
+/** The approximate time from a write request to the response to its commit, in ms. */
 const writeMs = 15
 
 function faultsOf(
@@ -315,19 +320,19 @@ function faultsOf(
   operations: readonly Operation[],
 ): Fault[] {
   if (kinds.length === 0) return []
-  const count = 1 + whole(random, Math.ceil(unrestMs / 450))
+  const count = 1 + randomInteger(random, Math.ceil(unrestMs / 450))
   let beforeMs = warmUpMs
   const faults = Array.from({ length: count }, (_, id) => {
     const kind = pick(random, kinds)
     const [leastMs, mostMs] = faultSpecs[kind].forMs
-    // Most are short, since it is their beginning and their end that is of interest.
+    // Most faults are short, since their beginning and their end are the interesting parts.
     const forMs = leastMs + (mostMs - leastMs) * random.fraction() ** 2
-    // Troubles seldom come alone: what one has left undone, the next one meets.
+    // Faults often follow each other closely, so that one hits the unfinished recovery from another.
     const isNext = random.fraction() < 0.35
     const anyMs = isNext ? beforeMs + 400 * random.fraction() : warmUpMs + random.fraction() * unrestMs
-    // And what breaks in the middle of a write leaves more undone than what breaks in between.
+    // A fault in the middle of a write leaves more unfinished work than one between writes.
     const isAmid = random.fraction() < 0.3
-    const meantMs = isAmid ? amid(operations, anyMs) + writeMs * random.fraction() : anyMs
+    const meantMs = isAmid ? nextWriteMs(operations, anyMs) + writeMs * random.fraction() : anyMs
     const atMs = Math.min(meantMs, warmUpMs + unrestMs)
     beforeMs = atMs + forMs
     return { id, atMs, forMs, kind, draws: draws(random) }
@@ -335,8 +340,8 @@ function faultsOf(
   return faults.sort((a, b) => a.atMs - b.atMs)
 }
 
-/** When the first write from a time on is asked for; that time when there is none. */
-function amid(operations: readonly Operation[], fromMs: number): number {
+/** Returns the time of the first write at or after `fromMs`, or `fromMs` if there is none. */
+function nextWriteMs(operations: readonly Operation[], fromMs: number): number {
   return operations.find(({ atMs }) => atMs >= fromMs)?.atMs ?? fromMs
 }
 
@@ -358,7 +363,7 @@ function operationsOf(
   for (let atMs = warmUpMs; atMs < warmUpMs + unrestMs; ) {
     // In bursts, with pauses in which everything can settle.
     atMs += random.fraction() < 0.1 ? between(random, 0, 2 * ackTimeoutMs) : random.fraction() * 2 * gapMs
-    // Not after that: then all is to come to rest.
+    // No writes follow the fault period, so that the cluster can settle.
     atMs = Math.min(atMs, warmUpMs + unrestMs)
     const waits = random.fraction() < 0.8
     operations.push({ id: operations.length, atMs, kind: pick(random, kinds), waits, draws: draws(random) })
@@ -370,7 +375,7 @@ function draws(random: Random): [number, number, number] {
   return [random.fraction(), random.fraction(), random.fraction()]
 }
 
-/** How many nodes a plan could have at once; hosts are numbered from 1. */
+/** Returns the address of a machine. Hosts are numbered from 1. */
 export function hostOf(index: number): string {
   return `10.0.0.${index + 1}`
 }

@@ -3,9 +3,12 @@ import { EventEmitter } from 'node:events'
 import type { LinkPort } from '../../src/catalog/worker-link.ts'
 import type { Process } from './process.ts'
 
-/** Between two threads, in ms: mostly at once, sometimes after whatever the other one was at. */
+/**
+ * The delay between two threads, in ms. Messages mostly arrive at once, and sometimes after the receiver's
+ * current task.
+ */
 const delayMs = 0.4
-/** A thread that has much to do looks at its sockets several times before it looks at its port. */
+/** A busy thread polls its sockets several times before it reads its port. */
 const busy = { from: 0.9, mostMs: 20 } as const
 
 export class SimulatedPort extends EventEmitter {
@@ -49,7 +52,7 @@ export class SimulatedPort extends EventEmitter {
     return this.#arrived.length > 0 ? { message: this.#arrived.shift() } : undefined
   }
 
-  /** For so long this end's thread does not come to look, unless by `takeNext`. */
+  /** For this long, this end's thread reads no messages, except through `takeNext`. */
   keepBusy(forMs: number): void {
     this.#busyUntil = Math.max(this.#busyUntil, this.#process.clock.monotonic() + forMs)
   }
@@ -58,7 +61,7 @@ export class SimulatedPort extends EventEmitter {
     for (const port of [this, this.#peer]) {
       if (!port || port.#isClosed) continue
       port.#isClosed = true
-      this.#process.handLater(() => port.emit('close'))
+      this.#process.deliverLater(() => port.emit('close'))
     }
   }
 
@@ -71,7 +74,7 @@ export class SimulatedPort extends EventEmitter {
 type Copies = Map<object, object>
 
 /**
- * As `structuredClone`, at a fifth of what that takes for what is plain: nearly everything that is posted.
+ * Like `structuredClone`, but five times as fast for plain data, which is nearly everything that is posted.
  */
 function copyOf(value: unknown, copies: Copies): unknown {
   if (typeof value !== 'object' || value === null || value instanceof SimulatedPort) return value

@@ -1,5 +1,5 @@
-// A process of a simulated machine: it runs when something comes to it, unless it is paused or dead, and it
-// has clocks of its own, which are wrong in the ways in which real ones are.
+// A process of a simulated machine. It runs when an event arrives, unless it is paused or dead. It has its
+// own clocks, which drift and jump like real ones.
 import type { Clock, Timer } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -7,28 +7,28 @@ import type { Scheduler } from './scheduler.ts'
 export interface ProcessOptions {
   readonly scheduler: Scheduler
   readonly random: Random
-  /** How fast its clocks go; 1.0001 gains nine seconds a day. */
+  /** The rate of its clocks; 1.0001 gains nine seconds a day. */
   readonly rate?: number
 }
 
-/** Milliseconds since 1970 at which worlds begin. */
+/** The Unix time in milliseconds at which simulations begin. */
 export const epochMs = 1_700_000_000_000
 
 export class Process {
   readonly clock: Clock
   state: 'running' | 'paused' | 'dead' = 'running'
-  /** When it last went on after a pause. */
+  /** When the process last resumed after a pause. */
   resumedAtMs = Number.NEGATIVE_INFINITY
   readonly #scheduler: Scheduler
   readonly #random: Random
   readonly #rate: number
   readonly #bornMs: number
-  /** What its wall clock shows too much. */
+  /** How far its wall clock is ahead. */
   #skewMs = 0
   /** For how long the machine slept, which the monotonic clock does not count. */
   #sleptMs = 0
   #pausedAtMs = 0
-  /** What came while it stood still; timers go first, as in an event loop that wakes up. */
+  /** The events that arrived during a pause. Timers run first, as in an event loop that wakes up. */
   #late: { timers: (() => void)[]; rest: (() => void)[] } = { timers: [], rest: [] }
   readonly #deaths = new Set<() => void>()
 
@@ -46,15 +46,15 @@ export class Process {
     }
   }
 
-  /** Something comes from outside. */
-  hand(act: () => void): void {
+  /** Delivers an external event to the process. */
+  deliver(act: () => void): void {
     if (this.state === 'running') act()
     else if (this.state === 'paused') this.#late.rest.push(act)
   }
 
-  /** As `hand`, in a turn of its own. */
-  handLater(act: () => void): void {
-    this.#scheduler.at(this.#scheduler.now, () => this.hand(act))
+  /** Like `deliver`, but in a separate scheduler step. */
+  deliverLater(act: () => void): void {
+    this.#scheduler.at(this.#scheduler.now, () => this.deliver(act))
   }
 
   pause(): void {
@@ -71,25 +71,25 @@ export class Process {
     if (slept) this.#sleptMs += this.#scheduler.now - this.#pausedAtMs
     const { timers, rest } = this.#late
     this.#late = { timers: [], rest: [] }
-    for (const act of [...timers, ...rest]) this.handLater(act)
+    for (const act of [...timers, ...rest]) this.deliverLater(act)
   }
 
-  /** Nothing of it runs any more. */
+  /** Kills the process, so that none of its callbacks run any more. */
   kill(): void {
     if (this.state === 'dead') return
     this.state = 'dead'
     this.#late = { timers: [], rest: [] }
-    for (const tell of [...this.#deaths]) tell()
+    for (const listener of [...this.#deaths]) listener()
     this.#deaths.clear()
   }
 
-  /** Calls `tell` at its death; returns the call that forgets about it. */
-  onDeath(tell: () => void): () => void {
-    this.#deaths.add(tell)
-    return () => this.#deaths.delete(tell)
+  /** Calls `listener` when the process dies. Returns the function that removes the listener. */
+  onDeath(listener: () => void): () => void {
+    this.#deaths.add(listener)
+    return () => this.#deaths.delete(listener)
   }
 
-  /** Its wall clock is set. */
+  /** Shifts the process's wall clock. */
   setClock(byMs: number): void {
     this.#skewMs += byMs
   }

@@ -1,7 +1,7 @@
-// What is to happen, by time; what is to happen at one time, in the order in which it was added.
+// The simulation's event queue, ordered by time. Events with the same time keep their insertion order.
 
-/** Something that is to happen. */
-export interface Appointment {
+/** A scheduled event. */
+export interface ScheduledEvent {
   cancel(): void
 }
 
@@ -10,7 +10,7 @@ export interface Due {
   readonly act: () => void
 }
 
-class Entry implements Appointment, Due {
+class Entry implements ScheduledEvent, Due {
   readonly at: number
   readonly order: number
   readonly act: () => void
@@ -32,13 +32,13 @@ export class Queue {
   readonly #heap: Entry[] = []
   #order = 0
 
-  add(at: number, act: () => void): Appointment {
+  add(at: number, act: () => void): ScheduledEvent {
     const entry = new Entry(at, this.#order++, act)
     this.#add(entry)
     return entry
   }
 
-  /** The next one, unless it is after `until`. */
+  /** Removes and returns the next event, unless it is due after `until`. */
   takeBefore(until = Number.POSITIVE_INFINITY): Due | undefined {
     for (let first = this.#heap[0]; first && first.at <= until; first = this.#heap[0]) {
       this.#take()
@@ -69,7 +69,7 @@ export class Queue {
     return first
   }
 
-  /** Puts `entry` where the first one was, and then where it belongs. */
+  /** Puts `entry` at the root of the heap, and sifts it down. */
   #sink(entry: Entry): void {
     const heap = this.#heap
     let at = 0

@@ -1,4 +1,5 @@
-// The claim `remembered`: a failover removes no node, and a row that is written back replaces no newer one.
+// Checks the invariant `remembered`: a failover removes no node, and a row that is written back replaces no
+// newer one.
 import type { Position } from '../../src/base/stamp.ts'
 import type { State } from './datastore.ts'
 import type { SimulatedNode } from './node.ts'
@@ -75,7 +76,7 @@ export class RegistrationOracle {
     })
   }
 
-  /** @param counted  the names that the answer to the write of `state` has counted */
+  /** @param counted  the names that the response to the write of `state` has counted */
   checkWrite(node: SimulatedNode, state: State, counted: readonly string[], what: string): void {
     const { datastore, oracle, marks } = this.#world
     if (!isAtOrAfter(datastore.head, state)) return
@@ -94,7 +95,7 @@ export class RegistrationOracle {
   /** Returns the lost registrations under which another node still runs. */
   #owed(node: SimulatedNode): Seen[] {
     const { nodes, datastore, scheduler, marks } = this.#world
-    // Only the times of two rows tell which of them is the earlier one.
+    // Only the times of two rows show which of them is the earlier one.
     if (marks.counts.has('fault: clock of the datastore set')) return []
     if (marks.counts.has('fault: emptied') || datastore.condition !== 'whole') return []
     return (this.#lost.get(node) ?? []).filter(

@@ -1,8 +1,8 @@
-// What a person is told.
-import type { Marks } from './marks.ts'
+// Formats the simulation's results for the console.
+import type { SituationCounts } from './marks.ts'
 import type { Shrunk } from './shrink.ts'
 
-/** The end of the trace says what led to it; all of it is had by the command. */
+/** The end of the trace shows what led to a failure. The replay command prints the whole trace. */
 const linesShown = 60
 
 export function failureOf(
@@ -25,7 +25,7 @@ ${lines.slice(-linesShown).join('\n')}
 `
 }
 
-export function countsOf({ counts }: Marks): string {
+export function countsOf({ counts }: SituationCounts): string {
   const sorted = [...counts].sort(([a], [b]) => (a < b ? -1 : 1))
   return sorted.map(([situation, times]) => `${String(times).padStart(9)}  ${situation}\n`).join('')
 }

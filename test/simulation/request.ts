@@ -1,28 +1,28 @@
-// A request through the gateway of a worker, and what came of it in one word.
+// Sends a request through a simulated worker's gateway, and summarizes the result as a short string.
 import { Headers } from '../../src/proxy/http/headers.ts'
 import type { IncomingRequest } from '../../src/proxy/http/request.ts'
 import { noObserver, type Reply } from '../../src/proxy/inbound/inbound.ts'
 import type { Outbound } from '../../src/proxy/outbound/outbound.ts'
 import type { Gateway } from '../../src/proxy/proxy.ts'
 
-export interface Question {
+export interface SimulatedRequest {
   readonly path: string
   /** The API key that it carries. */
   readonly key: string | undefined
   /** `X-Troop-Min-Position`. */
   readonly minPosition: number | undefined
-  /** Path and key, as one text. */
+  /** Path and key, as one string. */
   readonly text: string
 }
 
-export function questionOf(path: string, key: string | undefined, minPosition?: number): Question {
+export function requestOf(path: string, key: string | undefined, minPosition?: number): SimulatedRequest {
   return { path, key, minPosition, text: `${path} ${key}` }
 }
 
-/** Whom all requests come from. */
+/** The client address of all requests. */
 export const clientAddress = '10.9.9.9'
 
-/** Upstreams that answer at once, with where they are and as whom they were asked. */
+/** Upstreams that respond immediately, with their own address and the consumer of the request. */
 export const upstreams: Outbound = {
   connect() {
     throw new Error('the simulation has no stream routes')
@@ -30,7 +30,7 @@ export const upstreams: Outbound = {
   send({ upstream: { host }, headers }, receiver) {
     const consumer = headers.get('x-consumer-id') ?? 'nobody'
     let isAborted = false
-    // Nothing is to be called before `send` has returned.
+    // No callback may run before `send` has returned.
     queueMicrotask(() => {
       if (isAborted) return
       receiver.onHead(200, 'OK', Headers.from(['X-Went', `${host} ${consumer}`]))
@@ -48,17 +48,17 @@ export const upstreams: Outbound = {
   stop() {},
 }
 
-/** `told` is called once, with `200 <upstream> <consumer>`, or the status alone. */
+/** `onResult` is called once, with `200 <upstream> <consumer>`, or the status alone. */
 export function sendTo(
   gateway: Gateway,
-  { path, key, minPosition }: Question,
+  { path, key, minPosition }: SimulatedRequest,
   receivedAt: number,
-  told: (answer: string) => void,
+  onResult: (answer: string) => void,
 ): void {
   const rawHeaders = ['Host', 'simulated']
   if (key !== undefined) rawHeaders.push('apikey', key)
   if (minPosition !== undefined) rawHeaders.push('X-Troop-Min-Position', String(minPosition))
-  const reply = new Ear(told)
+  const reply = new RecordingReply(onResult)
   const headers = Headers.from(rawHeaders)
   const incoming: IncomingRequest = {
     method: 'GET',
@@ -76,16 +76,16 @@ export function sendTo(
   gateway.handle(incoming, reply)
 }
 
-/** Hears a reply and keeps its head. */
-class Ear implements Reply {
+/** A `Reply` that records the response head. */
+class RecordingReply implements Reply {
   observer = noObserver
   isOpen = true
   bytesSent = 0
   readonly #told: (answer: string) => void
   #answer = ''
 
-  constructor(told: (answer: string) => void) {
-    this.#told = told
+  constructor(onResult: (answer: string) => void) {
+    this.#told = onResult
   }
 
   writeInformational(): void {}

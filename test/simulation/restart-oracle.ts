@@ -1,5 +1,6 @@
-// The claims that outlive a process: a node that starts from its copy is bound by the acknowledgements of all
-// earlier processes in its directory, and by the writes that were reported as complete.
+// Checks the invariants that outlive a process: a node that starts from its copy is bound by the
+// acknowledgements of all earlier processes in its directory, and by the writes that were reported as
+// complete.
 import type { Position } from '../../src/base/stamp.ts'
 import type { NodeRow, State } from './datastore.ts'
 import type { Directory, SimulatedNode } from './node.ts'
@@ -49,7 +50,9 @@ export class RestartOracle {
     )
   }
 
-  /** The node begins to serve at `state` from its copy, in a life that an earlier process registered. */
+  /**
+   * The node begins to serve at `state` from its copy, in a generation that an earlier process registered.
+   */
   checkResumed(node: SimulatedNode, name: string, life: Position, state: State): undefined {
     const { oracle, datastore } = this.#world
     const what = `${node.label} resumes its life ${life} at ${state.position}`
@@ -77,7 +80,8 @@ export class RestartOracle {
   }
 
   /**
-   * Returns true if the node was forced out, or another machine took its name. Its disk cannot know of that.
+   * Returns true if the node was forced out, or another machine took its name. Its disk has no record of
+   * that.
    */
   #wasOusted(name: string, life: Position, { host }: SimulatedNode): boolean {
     for (

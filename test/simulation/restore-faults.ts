@@ -1,6 +1,6 @@
-// Faults of a datastore that answers but must not be used: it is half restored, emptied, or refuses writes.
-// Nodes restart meanwhile.
-import { askForEverything, Ends, once, servingBut, when } from './ambush-steps.ts'
+// Simulated faults of a datastore that responds but must not be used: it is half restored, emptied, or
+// rejects writes. Nodes restart meanwhile.
+import { askForEverything, FaultCleanups, once, pickServingNode, when } from './ambush-steps.ts'
 import { refuse, restart, withCopy } from './copy-faults.ts'
 import type { Dump } from './datastore.ts'
 import type { FaultSpec } from './faults.ts'
@@ -12,7 +12,7 @@ import type { World } from './world.ts'
 const restartsMs = 1200
 
 export const restoreFaults = {
-  /** The dump has the present position, so the log shows no difference. */
+  /** The dump has the current position, so the log shows no difference. */
   'half restored': {
     forMs: [200, 6000],
     begin: (world, [which, how, many]) =>
@@ -36,8 +36,8 @@ export const restoreFaults = {
       }),
   },
   /**
-   * A new node may make a new cluster. Then the dump is restored, or a person agrees and applies a
-   * configuration.
+   * A new node may create a new cluster. Then the dump is restored, or an operator confirms the empty
+   * database and applies a configuration.
    */
   emptied: {
     forMs: [1000, 9000],
@@ -58,15 +58,15 @@ export const restoreFaults = {
   'writes refused': {
     forMs: [500, 6000],
     begin(world, [why, how, many]) {
-      const ends = new Ends()
-      refuseWrites(world, ends, why)
+      const ends = new FaultCleanups()
+      rejectWrites(world, ends, why)
       restartSome(world, ends, how, many)
       return ends.call
     },
   },
   /**
-   * The trial write of a start passes and the receipt is voided. The node may fail again while it writes it
-   * back.
+   * The trial write of a start passes and the receipt (the on-disk record of acknowledged changes) is
+   * invalidated. The node may fail again while it rewrites the receipt.
    */
   'registration refused': {
     forMs: [1000, 6000],
@@ -74,14 +74,14 @@ export const restoreFaults = {
       const node = withCopy(world, who)
       const disk = node?.directory.disk
       if (!node || !disk) return undefined
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       restart(world, node, 0.7 * digitsOf(who))
       when(
         world,
         ends,
         () => disk.peek('receipt') === undefined,
         () => {
-          if (why < 0.7) refuseWrites(world, ends, digitsOf(why))
+          if (why < 0.7) rejectWrites(world, ends, digitsOf(why))
           else {
             ends.add(world.disturb([node.host]))
             refuse(world, node.host, ends)
@@ -92,7 +92,9 @@ export const restoreFaults = {
       return ends.call
     },
   },
-  /** The registration of a start commits, its answer is lost, and the datastore refuses the next attempts. */
+  /**
+   * The registration of a start commits, its response is lost, and the datastore rejects the next attempts.
+   */
   'registration unanswered': {
     forMs: [1000, 6000],
     begin(world, [who, why]) {
@@ -100,12 +102,12 @@ export const restoreFaults = {
       if (!node) return undefined
       const { datastore, server } = world
       const { name, life, host } = node
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       const watch = () => {
         if (datastore.nodes.get(name)?.life === life) return
         datastore.watchers.delete(watch)
         server.breakAll(host)
-        refuseWrites(world, ends, why)
+        rejectWrites(world, ends, why)
       }
       datastore.watchers.add(watch)
       ends.add(() => datastore.watchers.delete(watch))
@@ -116,11 +118,12 @@ export const restoreFaults = {
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
 /**
- * Begins a fault that replaces the datastore, unless another one lasts. Requests and a write meet it at once.
+ * Begins a fault that replaces the datastore, unless another such fault is active. Requests and a write hit
+ * it at once.
  */
-function replacing(world: World, begin: (ends: Ends) => void): (() => void) | undefined {
+function replacing(world: World, begin: (ends: FaultCleanups) => void): (() => void) | undefined {
   if (world.isRestoring) return undefined
-  const ends = new Ends()
+  const ends = new FaultCleanups()
   world.isRestoring = true
   ends.add(() => {
     world.isRestoring = false
@@ -128,7 +131,7 @@ function replacing(world: World, begin: (ends: Ends) => void): (() => void) | un
   ends.add(world.disturb())
   begin(ends)
   askForEverything(world)
-  const writer = servingBut(world, 0.99)
+  const writer = pickServingNode(world, 0.99)
   if (writer) void world.workload.changeBy(writer)
   return ends.call
 }
@@ -150,17 +153,17 @@ function endRestore({ datastore }: World): void {
   datastore.agree()
 }
 
-function restoreLater(world: World, ends: Ends, dump: Dump, draw: number): void {
+function restoreLater(world: World, ends: FaultCleanups, dump: Dump, draw: number): void {
   atTheLatest(world, ends, 1500 + 3000 * draw, () => beginRestore(world, dump, digitsOf(draw)))
   ends.add(() => endRestore(world))
 }
 
-function agreeLater(world: World, ends: Ends, draw: number): void {
+function agreeLater(world: World, ends: FaultCleanups, draw: number): void {
   atTheLatest(world, ends, 1500 + 3000 * draw, () => world.datastore.agree())
   ends.add(() => world.workload.populate())
 }
 
-function startNewNode(world: World, ends: Ends, delayMs: number): void {
+function startNewNode(world: World, ends: FaultCleanups, delayMs: number): void {
   later(world, ends, delayMs, () => {
     const host = world.newHost()
     ends.add(world.disturb([host]))
@@ -168,7 +171,7 @@ function startNewNode(world: World, ends: Ends, delayMs: number): void {
   })
 }
 
-function refuseWrites(world: World, ends: Ends, why: number): void {
+function rejectWrites(world: World, ends: FaultCleanups, why: number): void {
   ends.add(world.disturb())
   world.server.mode = why < 0.5 ? 'read-only' : 'full'
   ends.add(() => {
@@ -177,7 +180,7 @@ function refuseWrites(world: World, ends: Ends, why: number): void {
 }
 
 /** Restarts no node, the first, or all. */
-function restartSome(world: World, ends: Ends, how: number, many: number): void {
+function restartSome(world: World, ends: FaultCleanups, how: number, many: number): void {
   const hosts = many < 0.25 ? [] : world.hosts().slice(0, many < 0.6 ? 1 : undefined)
   for (const [i, host] of hosts.entries())
     later(world, ends, restartsMs * ((digitsOf(how) + i / 3) % 1), () => restartAt(world, host, how))
@@ -188,18 +191,18 @@ function restartAt(world: World, host: string, how: number): void {
   if (node) restart(world, node, how)
 }
 
-function later({ scheduler }: World, ends: Ends, delayMs: number, act: () => void): void {
+function later({ scheduler }: World, ends: FaultCleanups, delayMs: number, act: () => void): void {
   scheduler.after(delayMs, () => ends.areOver || act())
 }
 
 /** Acts after the delay, or at the end of the fault if that comes first. */
-function atTheLatest(world: World, ends: Ends, delayMs: number, act: () => void): void {
+function atTheLatest(world: World, ends: FaultCleanups, delayMs: number, act: () => void): void {
   const actOnce = once(act)
   later(world, ends, delayMs, actOnce)
   ends.add(actOnce)
 }
 
-/** Returns one more draw, from the lower digits of another. */
+/** Returns one more random number, from the lower digits of another. */
 function digitsOf(draw: number): number {
   return (draw * 100) % 1
 }

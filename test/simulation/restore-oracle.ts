@@ -1,5 +1,5 @@
-// The claims about a datastore that is half restored, emptied, or refuses writes. C2 covers the reads of
-// half-filled tables.
+// Checks the simulation's invariants about a datastore that is half restored, emptied, or rejects writes. C2
+// covers the reads of half-filled tables.
 
 import type { Receipt } from '../../src/catalog/local-copy/receipt.ts'
 import { DatastoreAway, DatastoreError } from '../../src/datastore/postgres/errors.ts'
@@ -77,8 +77,8 @@ export class RestoreOracle {
 
   /** The node waits or exits instead of starting from its copy. */
   checkRefusedStart(node: SimulatedNode, error: unknown, reason: string): void {
-    if (!(error instanceof DatastoreAway || refusesWrites(error))) return
-    // Only a node with Postgres voids its receipt when it registers.
+    if (!(error instanceof DatastoreAway || rejectsWrites(error))) return
+    // Only a node with Postgres invalidates its receipt when it registers.
     if (!node.dataPlane && this.#startOf(node).registrations.size > 0) return
     if (!this.#hasValidCopy(node)) return
     this.#world.oracle.fail('start', `${node.label} has a valid copy, and does not start: ${reason}`)
@@ -95,7 +95,7 @@ export class RestoreOracle {
     oracle.fail('start', `${node.label} fills a new copy, although the log leads on from its own`)
   }
 
-  /** The node goes on with the life of its receipt. */
+  /** Called when the node resumes the generation that its receipt records. */
   checkResumed(node: SimulatedNode): void {
     if (!this.#startOf(node).registrations.has('committed')) return
     this.#world.oracle.fail('lease', `${node.label} resumes a life that its own registration has ended`)
@@ -122,14 +122,14 @@ export class RestoreOracle {
     return hasRoutes(state.tables) || (hasCopy && hasRows(state)) ? state.cluster : undefined
   }
 
-  /** Only the receipt tells a start which cluster its copy is of. */
+  /** Only the receipt identifies the cluster to which a starting node's copy belongs. */
   #clusterOnDisk(node: SimulatedNode): string | undefined {
     const { receipt } = this.#startOf(node)
     const state = receipt && this.#world.datastore.state(receipt.stamp.digest)
     return state && hasRows(state) && this.#couldRead(node) ? state.cluster : undefined
   }
 
-  /** Returns true if neither trouble with the disk nor a pause has kept the process from its files. */
+  /** Returns true if neither a disk problem nor a pause has kept the process from its files. */
   #couldRead(node: SimulatedNode): boolean {
     const { atMs } = this.#startOf(node)
     return node.directory.disk?.isHealthySince(atMs) === true && node.process.resumedAtMs < atMs
@@ -140,7 +140,7 @@ export class RestoreOracle {
   }
 }
 
-function refusesWrites(error: unknown): boolean {
+function rejectsWrites(error: unknown): boolean {
   return error instanceof DatastoreError && ['25006', '53100'].includes(error.sqlState ?? '')
 }
 

@@ -1,15 +1,15 @@
-// Services, routes and what belongs to them: how people change them meanwhile, and what a request must get at
-// each state.
+// Services, routes and related entities in the simulation: the writes that change them, and the response that
+// a request must get at each state.
 import type { Json, Row } from '../../src/base/json.ts'
 import type { StoreTransaction } from '../../src/datastore/rows/store.ts'
 import { gatewayTables, tableOf } from '../../src/model/stored.ts'
 import type { Table } from '../../src/model/tables/define.ts'
 import { keyauthCredentials } from '../../src/plugins/shipped/key-auth/keyauth-credentials.ts'
-import type { Question } from './request.ts'
+import type { SimulatedRequest } from './request.ts'
 import { type Changes, rowsOf, type Tables } from './tables.ts'
 import { waitingPlugins } from './waiting-plugins.ts'
 
-/** How often each is done, of the sum of all. */
+/** The relative frequency of each operation. */
 export const routeWeights = {
   'create route': 4,
   'delete route': 2,
@@ -32,13 +32,13 @@ export const routePaths = ['/r0', '/r1', '/r2']
 /** A large gateway has a consumer and a route for each of these keys. */
 export const bulkKeys = Array.from({ length: 1000 }, (_, i) => `b${i}`)
 const bulkTags = ['bulk']
-/** What a plugin answers in place of the upstream. */
+/** The status with which a plugin responds instead of the upstream. */
 const stopStatus = 418
 
 const { services, routes, plugins, consumers } = gatewayTables
 const credentials = tableOf(keyauthCredentials)
 
-/** So that there is something to serve from the beginning. */
+/** Creates initial rows, so that there is something to serve from the beginning. */
 export function populateRoutes(
   changes: Changes,
   made: () => { id: string; created_at: number },
@@ -75,8 +75,8 @@ export function addBulkRoutes(changes: Changes, made: () => Row, names: readonly
 }
 
 /**
- * What an operation does in a transaction; undefined if there is nothing to do it to.
- * @param one, other  draws
+ * Returns the transaction body of an operation, or undefined if there is no row to apply it to.
+ * @param one, other  random numbers from 0 to below 1
  */
 export function routeWriteOf(
   kind: RouteOperation,
@@ -84,7 +84,7 @@ export function routeWriteOf(
   { one, other, key, revision }: RouteDraws,
 ): ((transaction: StoreTransaction) => Promise<unknown>) | undefined {
   const pick = <T>(list: readonly T[], draw = one): T | undefined => list[Math.floor(draw * list.length)]
-  // Most writes spare the bulk, since they would hardly ever meet a request there.
+  // Most writes skip the bulk rows, since requests hardly ever use those.
   const isMeant = (row: Row) => isChangeable(row) && (!row.tags || revision % 3 === 0)
   const any = ({ name }: Table, draw = one) => pick(rowsOf(tables, name).filter(isMeant), draw)
   const insert = (entity: Table, row: Row) => (transaction: StoreTransaction) =>
@@ -144,12 +144,12 @@ interface RouteDraws {
   readonly one: number
   readonly other: number
   readonly key: string
-  /** Of upstreams: each is new. */
+  /** The revision number of upstream addresses, so that each address is new. */
   readonly revision: number
 }
 
-/** What comes of a request for one of `routePaths`, as `sendTo` puts it. */
-export function answerOfRoute(tables: Tables, { path, key }: Question): string {
+/** Returns the expected result of a request for one of `routePaths`, in the format of `sendTo`. */
+export function expectedRouteResult(tables: Tables, { path, key }: SimulatedRequest): string {
   const found = findRoute(tables, path)
   if (!found) return '404'
   const { service, isGuarded } = found
@@ -161,8 +161,10 @@ export function answerOfRoute(tables: Tables, { path, key }: Question): string {
   return isStopped ? String(stopStatus) : `200 ${service.host} ${subscriber ?? 'nobody'}`
 }
 
-/** Returns true if the plugin `name` is configured for a request, so that a node without it must refuse. */
-export function needsPlugin(tables: Tables, { path, key }: Question, name: string): boolean {
+/**
+ * Returns true if the plugin `name` is configured for a request, so that a node without it must reject it.
+ */
+export function needsPlugin(tables: Tables, { path, key }: SimulatedRequest, name: string): boolean {
   const found = findRoute(tables, path)
   if (!found) return false
   const subscriber = found.isGuarded ? subscriberOf(tables, key) : null
@@ -171,8 +173,11 @@ export function needsPlugin(tables: Tables, { path, key }: Question, name: strin
   )
 }
 
-/** The keys under which that is cached. All but consumers and what they have is in whole tables. */
-export function keysForRoute(tables: Tables, { path, key }: Question): string[] {
+/**
+ * Returns the cache keys that the request needs. Everything except consumers and their rows is in preloaded
+ * tables.
+ */
+export function keysForRoute(tables: Tables, { path, key }: SimulatedRequest): string[] {
   if (!findRoute(tables, path)?.isGuarded || key === undefined) return []
   const subscriber = subscriberOf(tables, key)
   const keys = [`gateway_keyauth_credentials_key:${key}`]

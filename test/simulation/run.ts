@@ -1,14 +1,14 @@
-// One plan, run.
+// Runs one plan of the simulation.
 import type { Plan } from './plan.ts'
 import { inTurn } from './scheduler.ts'
-import type { Kept } from './trace.ts'
+import type { TraceLevel } from './trace.ts'
 import { type Outcome, World } from './world.ts'
 
-/** @param kept  what the outcome has of the trace */
-export async function runPlan(plan: Plan, kept: Kept = 'nothing'): Promise<Outcome> {
+/** @param kept  how much of the trace the outcome includes */
+export async function runPlan(plan: Plan, kept: TraceLevel = 'nothing'): Promise<Outcome> {
   const unhandled: unknown[] = []
   const note = (reason: unknown) => void unhandled.push(reason)
-  // Mocha has a listener of its own, by which the test that runs fails.
+  // Mocha has its own listener, which fails the running test.
   const isAlone = process.listenerCount('unhandledRejection') === 0
   if (isAlone) process.on('unhandledRejection', note)
   try {

@@ -1,25 +1,28 @@
-// Simulated time: what is to happen, in order, and nothing else. Between two happenings everything that was
-// resolved runs to its end, so no code under test ever sees time pass while it has work to do.
+// Simulated time: runs scheduled events in order. Between two events all pending microtasks run to
+// completion, so the code under test never sees time pass while it has work to do.
 import { setFlagsFromString } from 'node:v8'
-import { type Appointment, Queue } from './queue.ts'
+import { Queue, type ScheduledEvent } from './queue.ts'
 
 /**
- * Runs all microtasks that there are, and those that they make. A turn of the real event loop would do the
- * same for a hundred times as much; V8 has no other name for it than the one that its own tests use.
+ * Runs all pending microtasks, and those that they queue. An iteration of the real event loop would do the
+ * same at a hundred times the cost. V8 exposes this only through an intrinsic for its own tests.
  */
 const drain = microtaskCheckpoint()
 
 function microtaskCheckpoint(): () => void {
-  // The flag stays: V8 drops the bytecode of functions that rest, and compiles them again.
+  // The flag stays: V8 drops the bytecode of unused functions, and compiles them again.
   setFlagsFromString('--allow-natives-syntax')
   return new Function('%PerformMicrotaskCheckpoint()') as () => void
 }
 
-/** Calls `act` where a scheduler can run: microtasks are not drained from within one. */
+/**
+ * Calls `act` in a fresh macrotask, where a scheduler can run. Microtasks cannot be drained from within a
+ * microtask.
+ */
 export function inTurn<T>(act: () => T): Promise<T> {
   return new Promise((resolve, reject) => {
     setImmediate(() => {
-      // Thousands of errors are made, and nobody looks at their stacks.
+      // Thousands of errors are created, and their stacks are never read.
       const { stackTraceLimit } = Error
       Error.stackTraceLimit = 0
       try {
@@ -34,18 +37,18 @@ export function inTurn<T>(act: () => T): Promise<T> {
 }
 
 export class Scheduler {
-  /** In ms since the world began. */
+  /** In ms since the simulation began. */
   now = 0
-  /** Happenings so far. */
+  /** The number of events that have run so far. */
   turns = 0
   #isHalted = false
   readonly #queue = new Queue()
 
-  at(time: number, act: () => void): Appointment {
+  at(time: number, act: () => void): ScheduledEvent {
     return this.#queue.add(Math.max(time, this.now), act)
   }
 
-  after(delayMs: number, act: () => void): Appointment {
+  after(delayMs: number, act: () => void): ScheduledEvent {
     return this.at(this.now + delayMs, act)
   }
 
@@ -57,13 +60,14 @@ export class Scheduler {
     if (!this.#isHalted) this.now = until
   }
 
-  /** Time stands still from now on. */
+  /** Stops simulated time for good. */
   halt(): void {
     this.#isHalted = true
   }
 
   /**
-   * Runs until `isDone`, looked at every `stepMs`. Returns how long that took; undefined when it never was.
+   * Runs until `isDone`, which is checked every `stepMs`. Returns how long that took, or undefined if it
+   * never held.
    */
   runUntil(isDone: () => boolean, limitMs: number, stepMs = 10): number | undefined {
     const from = this.now
@@ -74,7 +78,7 @@ export class Scheduler {
     return this.now - from
   }
 
-  /** The next happening alone, for those who await the event loop between any two. */
+  /** Runs only the next event, for callers that await the real event loop between events. */
   step(): void {
     this.#next(Number.POSITIVE_INFINITY)
   }

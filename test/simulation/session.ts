@@ -1,5 +1,5 @@
-// One process's way to the simulated datastore: questions that may come late, twice as late, or not at all,
-// and answers that get lost after what they answer has happened.
+// One process's connection to the simulated datastore. Queries may arrive late, very late or not at all, and
+// responses can be lost after the query has taken effect.
 
 import { withTimeout } from '../../src/base/clock.ts'
 import { Keyring } from '../../src/base/keyring.ts'
@@ -23,37 +23,38 @@ import type { Scheduler } from './scheduler.ts'
 export const datastoreHost = '10.0.0.200'
 
 /**
- * As src/datastore/postgres/database.ts has them by default, with the grace for the server's own time-out.
+ * The defaults of src/datastore/postgres/database.ts, including the grace period for the server's own
+ * timeout.
  */
 const queryTimeoutMs = 6000
-/** What a statement takes the server. */
+/** The time that the server needs for a statement. */
 const serviceMs = { least: 0.05, most: 1.5 } as const
 const slowAnswerMs = 40
 const lockTimeoutMs = 4000
-/** A server ends a transaction whose client says nothing for so long. */
+/** A server ends a transaction whose client is silent for this long. */
 const idleTimeoutMs = 5000
 /** Time in which a node notices that its listening connection is silent. */
 const checkMs = 3500
 
-/** The server and its connections: what is up, what is open, who has which lock. */
+/** The server's state: its availability, its open connections, and its locks. */
 export class Server {
   readonly datastore: Datastore
   readonly network: Network
   readonly scheduler: Scheduler
-  /** `down` refuses; `read-only` and `full` answer questions and refuse changes. */
+  /** `down` refuses connections. `read-only` and `full` serve queries and reject writes. */
   mode: 'up' | 'down' | 'read-only' | 'full' = 'up'
-  /** Part of the statements that fail with an error that the code has never seen. */
+  /** The share of the statements that fail with an error that the code has never seen. */
   errorPart = 0
-  /** Machines that get no connection to listen by, each as often as somebody says so. */
+  /** Machines that cannot open a connection for notifications, listed once for each active fault. */
   readonly deaf: string[] = []
-  /** Machines for which the server is down, each as often as a fault says so. */
+  /** Machines for which the server is down, listed once for each active fault. */
   readonly refused: string[] = []
-  /** Above 0, each process has only one connection, since the server refuses further ones. */
+  /** Above 0, each process has only one connection, since the server rejects further ones. */
   crowds = 0
   /** Above 0, a commit keeps the log and its other locks, and stays invisible. */
   #standbyStalls = 0
   readonly #unreplicated: (() => void)[] = []
-  /** Told each shared commit, before its answer leaves. */
+  /** Called for each shared commit, before its response is sent. */
   readonly sharedCommits = new Set<(host: string, made: number, of: number) => void>()
   readonly random: Random
   readonly #open = new Map<() => void, string>()
@@ -71,14 +72,14 @@ export class Server {
     return this.mode === 'down' || this.refused.includes(host)
   }
 
-  /** Returns the error with which a write fails now; undefined if the server takes writes. */
+  /** Returns the error with which a write fails now; undefined if the server accepts writes. */
   refusalOfWrites(): DatastoreError | undefined {
     if (this.mode === 'full') return new DatastoreError('could not extend file', undefined, '53100')
     if (this.mode !== 'read-only') return undefined
     return new DatastoreError('cannot execute in a read-only transaction', undefined, '25006')
   }
 
-  /** Stalls the synchronous standby, until the call that is returned. */
+  /** Stalls the synchronous standby, until the returned function is called. */
   stallStandby(): () => void {
     this.#standbyStalls++
     return () => {
@@ -101,7 +102,7 @@ export class Server {
     return () => this.#open.delete(end)
   }
 
-  /** The connection by which that machine's node listens breaks. */
+  /** Breaks the notification connection of that machine's node. */
   breakSubscriptions(host: string): void {
     for (const [end, whose] of [...this.#subscriptions]) if (whose === host) end()
   }
@@ -116,8 +117,8 @@ export class Server {
   }
 
   /**
-   * From what a statement sees to its answer's leaving: mostly nothing, now and then long enough for a change
-   * to overtake.
+   * The delay between a statement's snapshot and the sending of its response. It is mostly zero, and
+   * sometimes long enough for a change to overtake the response.
    */
   answerMs(): number {
     return this.random.fraction() < 0.15 ? slowAnswerMs * this.random.fraction() : 0
@@ -129,7 +130,7 @@ export class Server {
 
   /**
    * Takes the lock for `holder`.
-   * @returns false when another has it: `again` is called once it is given back
+   * @returns false when another holder has it: `again` is called once it is released
    */
   lock(key: string, holder: object, again: () => void): boolean {
     const lock = this.#locks.get(key)
@@ -142,7 +143,7 @@ export class Server {
     return this.#locks.has(key)
   }
 
-  /** Hands the lock on, if `holder` has it still. */
+  /** Passes the lock to the next waiter, if `holder` still has it. */
   unlock(key: string, holder: object): void {
     const lock = this.#locks.get(key)
     if (!lock || lock.holder !== holder) return
@@ -158,21 +159,21 @@ interface Reply<T> {
   reject(error: Error): void
 }
 
-/** Is told what of a process's questions was carried out. */
+/** Is notified of each query of a process that the server has executed. */
 export interface SessionWatcher {
-  /** A cache key, or the name of a table that was read whole, and what was true then. */
+  /** Reports a read of a cache key or of an entire table, with the state at that time. */
   read(key: string, state: State): void
   listens(isListening: boolean): void
-  /** The log. */
+  /** Reports a read of the log. */
   pulls(): void
   /**
-   * It has an answer to its heartbeat in this life; `standing` was the life under its name then, undefined if
-   * none.
+   * Reports the response to a heartbeat in generation `life`. `standing` is the generation that held the
+   * node's name then, or undefined if there was none.
    */
   beat(life: Position, standing: Position | undefined): void
   /** The server carries out a write. */
   commits(): void
-  /** A registration has committed, or its answer is lost. */
+  /** A registration has committed, or its response is lost. */
   registers(outcome: 'committed' | 'unknown'): void
 }
 
@@ -243,7 +244,7 @@ export class Session {
 
   /**
    * Runs the statements of `work`, then the commit that it returns. Locks are held until then, or until the
-   * server ends the transaction because its client stands still or is cut off. A commit that has arrived
+   * server ends the transaction because its client is paused or is cut off. A commit that has arrived
    * goes on without its client.
    * @param subjects  locked by the first statement
    */
@@ -355,7 +356,7 @@ export class Session {
       }, 'commit')
     } finally {
       forget()
-      // The rollback, or that the connection is gone, arrives like everything else.
+      // The rollback, or the loss of the connection, reaches the server over the network like any message.
       this.server.network.pipe(this.#host, datastoreHost).send(() => {
         idle?.cancel()
         release()
@@ -363,7 +364,7 @@ export class Session {
     }
   }
 
-  /** As postgresSubscription: told while it lasts, and nothing of what was told before. */
+  /** Like postgresSubscription: delivers notifications while it is connected, and none from before. */
   readonly subscribe: Subscribe = (hear) =>
     new SimulatedSubscription(this, this.#process, this.#host, (payload) =>
       this.#only.whenFree(() => hear(payload)),
@@ -399,7 +400,7 @@ export class Session {
     const process = this.#process
     let isOver = false
     const finish = (settle: () => void) =>
-      process.hand(() => {
+      process.deliver(() => {
         if (isOver) return
         isOver = true
         untrack()
@@ -447,7 +448,9 @@ export class Session {
   }
 }
 
-/** Returns an error that no code can know: a made-up SQLSTATE, or a failure of the driver without any. */
+/**
+ * Returns an error that no code can recognise: a made-up SQLSTATE, or a failure of the driver without any.
+ */
 function unknownError(draw: number): DatastoreError {
   const state = `Z${String(Math.floor(draw * 10_000)).padStart(4, '0')}`
   return new DatastoreError('something new has failed', undefined, draw < 0.2 ? undefined : state)
@@ -480,11 +483,11 @@ class SimulatedSubscription implements Subscription {
     this.listening.catch(() => undefined)
 
     const back = network.pipe(datastoreHost, host)
-    const fail = (cause: string) => process.hand(() => this.#end(new Error(cause)))
+    const fail = (cause: string) => process.deliver(() => this.#end(new Error(cause)))
     network.pipe(host, datastoreHost).send(() => {
       if (server.isDownFor(host) || server.deaf.includes(host)) return back.send(() => fail('ECONNREFUSED'))
       const tell = (first: number) =>
-        back.send(() => process.hand(() => this.#isClosed || hear(String(first))))
+        back.send(() => process.deliver(() => this.#isClosed || hear(String(first))))
       datastore.listeners.add(tell)
       const untrack = server.trackSubscription(host, () => {
         watcher.listens(false)
@@ -498,7 +501,7 @@ class SimulatedSubscription implements Subscription {
       process.onDeath(() => this.#stopHearing())
       if (this.#isClosed) return this.#stopHearing()
       back.send(() =>
-        process.hand(() => {
+        process.deliver(() => {
           watcher.listens(true)
           listening.resolve()
         }),
@@ -512,7 +515,7 @@ class SimulatedSubscription implements Subscription {
     this.#stopHearing()
   }
 
-  /** Asks now and then whether the connection is there. */
+  /** Periodically checks that the connection is alive. */
   #check(server: Server, process: Process, host: string): void {
     process.clock.after(checkMs / 2, () => {
       if (this.#isClosed) return
@@ -521,7 +524,7 @@ class SimulatedSubscription implements Subscription {
       const { promise, resolve } = Promise.withResolvers<void>()
       network.pipe(host, datastoreHost).send(() =>
         network.pipe(datastoreHost, host).send(() =>
-          process.hand(() => {
+          process.deliver(() => {
             isAnswered = true
             resolve()
           }),

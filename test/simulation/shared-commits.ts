@@ -1,4 +1,4 @@
-// Shared commits as migrations/gateway/0031_shared_commits.ts makes them.
+// Shared commits as migrations/gateway/0031_shared_commits.ts implements them.
 import type { Row } from '../../src/base/json.ts'
 import { findLockedOut, RunAlone } from '../../src/datastore/rows/shared-commits.ts'
 import type {

@@ -1,5 +1,5 @@
-// Less of a plan that fails all the same: faults and writes are left out, half of them and then less at once,
-// until none can be.
+// Shrinks a failing plan. It omits faults and writes, first half of them and then ever fewer at once, until
+// no more can be omitted without losing the failure.
 import type { Plan } from './plan.ts'
 import { runPlan } from './run.ts'
 import type { Outcome } from './world.ts'
@@ -10,7 +10,7 @@ export interface Shrunk {
   readonly runs: number
 }
 
-/** @param runsMax  a bound, since each takes as long as the failure took */
+/** @param runsMax  limits the runs, since each takes as long as the failing one */
 export async function shrink(plan: Plan, outcome: Outcome, runsMax = 300): Promise<Shrunk> {
   let best: Shrunk = { plan, outcome, runs: 0 }
   let runs = 0
@@ -18,7 +18,7 @@ export async function shrink(plan: Plan, outcome: Outcome, runsMax = 300): Promi
   const isBetter = async (smaller: Plan): Promise<boolean> => {
     runs++
     const found = await runPlan(smaller)
-    // Another failure would be another story.
+    // A different violation would be a different bug.
     if (found.violation?.claim !== claim) return false
     best = { plan: smaller, outcome: found, runs }
     return true

@@ -1,6 +1,6 @@
-// npm run simulate: runs seeds and says what happened. docs/internals/testing.md explains them.
+// npm run simulate: runs seeds and reports the results. docs/internals/testing.md explains them.
 import { exitWithUsage, numberOf, toolArgs } from '../support/tool-args.ts'
-import { campaign } from './campaign.ts'
+import { runCampaign } from './campaign.ts'
 import { type FaultKind, faultKinds } from './faults.ts'
 import { type Plan, planOf } from './plan.ts'
 import { failureOf, rangesOf } from './report.ts'
@@ -40,27 +40,28 @@ const jobs = told('jobs') ?? 1
 
 const isPart = values['keep-faults'] !== undefined || values['keep-writes'] !== undefined
 if (count === 1 || isPart || values.trace) {
-  for (let i = 0; i < count; i++) await lookAt(seed + i)
+  for (let i = 0; i < count; i++) await inspectSeed(seed + i)
 } else {
-  const failed = async (at: number) => tell(kept(planOf({ seed: at, nodes, hybrid, plain, faults })))
-  if (!(await campaign({ from: seed, count, endMs, jobs, nodes, hybrid, plain, faults, failed })))
+  const failed = async (at: number) =>
+    reportFailure(selectedPartsOf(planOf({ seed: at, nodes, hybrid, plain, faults })))
+  if (!(await runCampaign({ from: seed, count, endMs, jobs, nodes, hybrid, plain, faults, failed })))
     process.exitCode = 1
 }
 
-/** One seed, and all that is to be said of it. */
-async function lookAt(one: number): Promise<void> {
-  const plan = kept(planOf({ seed: one, nodes, hybrid, plain, faults }))
+/** Runs one seed, and prints all details of it. */
+async function inspectSeed(one: number): Promise<void> {
+  const plan = selectedPartsOf(planOf({ seed: one, nodes, hybrid, plain, faults }))
   const outcome = await runPlan(plan, values.trace ? 'lines' : 'hash')
   for (const line of outcome.lines) process.stdout.write(`${line}\n`)
   if (!outcome.violation) process.stdout.write(`seed ${one}: every claim holds; trace ${outcome.hash}\n`)
   else {
     process.exitCode = 1
-    await tell(plan)
+    await reportFailure(plan)
   }
 }
 
-/** The shortest story of how a plan fails. */
-async function tell(plan: Plan): Promise<void> {
+/** Shrinks a failing plan, and prints its failure. */
+async function reportFailure(plan: Plan): Promise<void> {
   const outcome = await runPlan(plan)
   const shrunk = isPart ? { plan, outcome, runs: 0 } : await shrink(plan, outcome)
   const { lines } = await runPlan(shrunk.plan, 'lines')
@@ -78,8 +79,8 @@ function faultsNamed(names: string | undefined): readonly FaultKind[] | undefine
   return known
 }
 
-/** What `--keep-faults 3,7` and `--keep-writes 0-4,9` leave of a plan. */
-function kept(plan: Plan): Plan {
+/** Returns the parts of a plan that `--keep-faults 3,7` and `--keep-writes 0-4,9` select. */
+function selectedPartsOf(plan: Plan): Plan {
   const keep = <T extends { readonly id: number }>(all: readonly T[], text: string | undefined) => {
     if (text === undefined) return all
     const ids = new Set(

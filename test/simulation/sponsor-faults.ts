@@ -1,5 +1,6 @@
-// A data plane starts while its control plane lacks the datastore, and then something else goes wrong.
-import { cutFromNodes, Ends, once, when } from './ambush-steps.ts'
+// Simulated faults in which a data plane starts while its control plane (its "sponsor") lacks the datastore,
+// and then something else goes wrong.
+import { cutFromNodes, FaultCleanups, once, when } from './ambush-steps.ts'
 import { cutOff, restart } from './copy-faults.ts'
 import type { FaultSpec } from './faults.ts'
 import type { SimulatedNode } from './node.ts'
@@ -13,7 +14,7 @@ interface Pair {
   readonly world: World
   readonly sponsor: SimulatedNode
   readonly dataPlane: SimulatedNode
-  readonly ends: Ends
+  readonly ends: FaultCleanups
   /** Gives the sponsor the datastore back. */
   readonly reconnect: () => void
   /** Lets the data plane reach the other control planes. */
@@ -63,7 +64,7 @@ export const sponsorFaults = {
       const sponsors = world.nodes.filter((one) => carriers.includes(one.host) && one.serves())
       const sponsor = sponsors[Math.floor(who * sponsors.length)]
       if (!sponsor) return undefined
-      const [ends, outage, apart] = [new Ends(), new Ends(), new Ends()]
+      const [ends, outage, apart] = [new FaultCleanups(), new FaultCleanups(), new FaultCleanups()]
       const later = (delayMs: number, act: () => void) =>
         scheduler.after(delayMs, () => ends.areOver || act())
       for (const part of [outage, apart]) ends.add(part.call)
@@ -71,7 +72,7 @@ export const sponsorFaults = {
       const variant = (who * 1000) % 1
       for (const one of variant < 0.2 ? sponsors : [sponsor]) cutOff(world, one, outage)
 
-      // A former data plane may come back with an empty disk.
+      // An earlier data plane may come back with an empty disk.
       const former = variant > 0.8 ? world.nodes.find((one) => one.dataPlane && one.serves()) : undefined
       const host = former?.host ?? world.newHost()
       former?.process.kill()
@@ -106,12 +107,12 @@ export const sponsorFaults = {
   },
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
-function cutLink({ network }: World, one: string, other: string, ends: Ends): void {
+function cutLink({ network }: World, one: string, other: string, ends: FaultCleanups): void {
   ends.add(network.cut(one, other))
   ends.add(network.cut(other, one))
 }
 
-/** By a control plane that has the datastore. */
+/** Writes through a control plane that has the datastore. */
 export function write({ nodes, workload }: World, draw: number): void {
   const writers = nodes.filter((one) => one.serves() && !one.dataPlane && !one.agent.isUnreachable())
   const writer = writers[Math.floor((draw % 1) * writers.length)]

@@ -1,4 +1,5 @@
-// The claim `sponsored`: a write that does not name the sponsor has reached its data planes.
+// Checks the invariant `sponsored`: a write that does not report the sponsor as lagging has reached the
+// sponsor's data planes. A sponsor is a control plane that vouches for a new data plane during an outage.
 import type { Position } from '../../src/base/stamp.ts'
 import type { WriteResult } from '../../src/datastore/rows/store.ts'
 import type { State } from './datastore.ts'
@@ -38,7 +39,7 @@ export class SponsorOracle {
     if (missed) oracle.fail('sponsored', `${what}; ${missed.position} was complete`)
   }
 
-  /** A write that has committed `state` is answered. */
+  /** Called when a write that has committed `state` returns. */
   checkWrite(state: State, recipients: WriteResult['nodes'], lagging: readonly string[], what: string): void {
     const { nodes, datastore, oracle, marks } = this.#world
     for (const node of nodes) {
@@ -55,7 +56,10 @@ export class SponsorOracle {
     }
   }
 
-  /** The promise ends where a person, a clone or a failover has taken the row of one of the two. */
+  /**
+   * The guarantee ends if an operator, a clone or a failover has removed the row of the sponsor or of the
+   * data plane.
+   */
   #isExcused({ node, name, life }: Sponsor, dataPlane: SimulatedNode): boolean {
     const { restarts } = this.#world.oracle
     return restarts.isExcused(name, life, node) || restarts.isExcused(dataPlane.name, 0, dataPlane)

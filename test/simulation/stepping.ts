@@ -1,7 +1,7 @@
-// For tests that await what a simulated world brings about, one happening at a time.
+// Lets tests await the results of a simulation, which advances one event at a time.
 import type { Scheduler } from './scheduler.ts'
 
-/** Far more than anything takes that is awaited. */
+/** Far more steps than any awaited result needs. */
 const turnsMax = 10_000
 
 export interface Stepping {

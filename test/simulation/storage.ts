@@ -1,4 +1,5 @@
-// The local copy and the receipt of one process, on the simulated disk of its machine.
+// The local copy and the receipt (the record of acknowledged changes) of one process, on the simulated disk
+// of its machine.
 
 import type { Keyring } from '../../src/base/keyring.ts'
 import type { Stamped } from '../../src/base/stamp.ts'
@@ -27,7 +28,7 @@ export interface CopiedRow {
   readonly isDamaged?: boolean
 }
 
-/** The content of the copy's file. Each commit makes a new one. */
+/** The content of the copy's file. Each commit creates a new one. */
 export interface CopyFile {
   readonly state: StoredCopy
   /** By entity and id. */
@@ -61,8 +62,8 @@ export class SimulatedCopyStorage implements CopyStorage {
   readonly #watcher: CopyWatcher
   readonly #keyring: Keyring
   /**
-   * No later process reads a successor, so it lives here. Its calls meet the troubles of the disk all the
-   * same.
+   * No later process reads the next copy during a rebuild, so it is kept in memory. Disk problems still
+   * affect its calls.
    */
   #successor: { file?: CopyFile } | undefined
   #incoming: CopyFile | undefined
@@ -218,7 +219,7 @@ export function simulatedReceipts(disk: Disk, process: Process): ReceiptStorage 
   }
 }
 
-/** The file meets the troubles of the receipt. A write that has failed may have happened. */
+/** The file has the same disk problems as the receipt. A failed write may still have taken effect. */
 export function simulatedSponsorships(directory: Directory, process: Process): SponsorshipStorage {
   return {
     read: async () => directory.sponsored ?? [],

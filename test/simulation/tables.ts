@@ -1,5 +1,5 @@
-// Tables of entities as the migrations make them: defaults, unique columns, foreign keys and their cascades.
-// What is written is never changed, so a state that was kept stays what it was.
+// Simulated entity tables as the migrations define them: defaults, unique columns, foreign keys and their
+// cascades. Written data is immutable, so a stored state never changes.
 import type { Json, Row } from '../../src/base/json.ts'
 import { byCreation, idOf } from '../../src/catalog/apply.ts'
 import { AlreadyExists, DoesNotExist } from '../../src/datastore/rows/errors.ts'
@@ -9,7 +9,7 @@ import type { Table } from '../../src/model/tables/define.ts'
 /** All rows by table and id. */
 export type Tables = ReadonlyMap<string, ReadonlyMap<string, Row>>
 
-/** One row became another; null is none. */
+/** The change of one row. Null means that the row does not exist. */
 export interface RowChange {
   readonly entity: string
   readonly old: Row | null
@@ -17,8 +17,8 @@ export interface RowChange {
 }
 
 /**
- * Columns, alone or together, that no two rows share. Null shares with nothing, unless the rule is of
- * several.
+ * The unique constraints, on one or several columns. Null differs from every value, except in a rule with
+ * several columns.
  */
 const uniqueRules: Readonly<Record<string, readonly (readonly string[])[]>> = {
   apis: [['id'], ['name'], ['request_host'], ['request_path']],
@@ -33,7 +33,7 @@ const uniqueRules: Readonly<Record<string, readonly (readonly string[])[]>> = {
   gateway_targets: [['id'], ['upstream', 'target']],
 }
 
-/** Whose rows go with a row of the table: by this column. */
+/** For each table, the tables and columns whose rows are deleted along with one of its rows. */
 const cascades: Readonly<Record<string, readonly (readonly [table: string, column: string])[]>> = {
   apis: [['plugins', 'api_id']],
   consumers: [
@@ -49,7 +49,7 @@ const cascades: Readonly<Record<string, readonly (readonly [table: string, colum
 
 const sorted = new WeakMap<ReadonlyMap<string, Row>, readonly Row[]>()
 
-/** All of a table, the oldest first. Tables are never changed, so that is put in order once. */
+/** Returns all rows of a table, oldest first. Tables are immutable, so each is sorted only once. */
 function inOrder(table: ReadonlyMap<string, Row>): readonly Row[] {
   let rows = sorted.get(table)
   if (!rows) {
@@ -98,7 +98,7 @@ export class Changes {
   }
 
   /**
-   * `given` with what its table says of columns that are left out.
+   * Inserts `given`, with the table's defaults for omitted columns.
    * @throws {AlreadyExists} {DoesNotExist}
    */
   insert(entity: Table, given: Row, made: { id: string; created_at: number }): Row {

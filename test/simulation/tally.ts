@@ -1,30 +1,30 @@
-// What came of many seeds, added up.
-import { Marks } from './marks.ts'
+// Aggregates the results of many simulation seeds.
+import { SituationCounts } from './marks.ts'
 import type { PlanOptions } from './plan.ts'
 import { planOf } from './plan.ts'
 import { runPlan } from './run.ts'
 
-/** Seeds in a row, and what they may be. */
+/** A range of consecutive seeds, with the options for their plans. */
 export interface Block extends Omit<PlanOptions, 'seed'> {
   readonly from: number
   readonly count: number
 }
 
-/** What came of a block; plain, so that it can go from one process to another. */
-export interface Sum {
+/** The result of a block. It is plain data, so that it can be sent between processes. */
+export interface BlockResult {
   readonly seeds: number
-  /** Those that failed. */
+  /** The seeds that have failed. */
   readonly failed: readonly number[]
-  /** As they were planned, of all seeds together. */
+  /** The planned number, summed over all seeds. */
   readonly nodes: number
   readonly faults: number
   readonly writes: number
   readonly simulatedMs: number
-  /** Situations, and how often each came about. */
+  /** The covered situations, and how often each occurred. */
   readonly marks: readonly (readonly [string, number])[]
 }
 
-export async function runBlock({ from, count, ...options }: Block): Promise<Sum> {
+export async function runBlock({ from, count, ...options }: Block): Promise<BlockResult> {
   const tally = new Tally()
   for (let seed = from; seed < from + count; seed++) {
     const plan = planOf({ ...options, seed })
@@ -43,11 +43,11 @@ export async function runBlock({ from, count, ...options }: Block): Promise<Sum>
 }
 
 export class Tally {
-  readonly marks = new Marks()
+  readonly marks = new SituationCounts()
   #counts = { seeds: 0, nodes: 0, faults: 0, writes: 0, simulatedMs: 0 }
   readonly #failed: number[] = []
 
-  add({ failed, marks, ...counts }: Sum): void {
+  add({ failed, marks, ...counts }: BlockResult): void {
     for (const name of Object.keys(this.#counts) as (keyof typeof counts)[]) {
       this.#counts[name] += counts[name]
     }
@@ -55,7 +55,7 @@ export class Tally {
     this.marks.add(new Map(marks))
   }
 
-  get sum(): Sum {
+  get sum(): BlockResult {
     return { ...this.#counts, failed: this.#failed, marks: [...this.marks.counts] }
   }
 }

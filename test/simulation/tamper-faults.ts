@@ -1,4 +1,4 @@
-// Someone changes a running node's files behind its back.
+// Simulated faults in which someone changes a running node's files without its knowledge.
 import { withCopy } from './copy-faults.ts'
 import type { FaultSpec } from './faults.ts'
 
@@ -11,7 +11,10 @@ export const tamperFaults = {
       return disk && (() => {})
     },
   },
-  /** At its end, the node gets the copy that it had at its beginning, or that another node had. */
+  /**
+   * When the fault ends, the node's copy is replaced by its own copy from the start of the fault, or by
+   * another node's.
+   */
   'copy replaced': {
     forMs: [100, 3000],
     begin(world, [who, whose]) {

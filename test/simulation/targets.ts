@@ -1,10 +1,11 @@
-// An upstream with targets: how people deploy its servers meanwhile, and which targets it has at each state.
+// An upstream with targets in the simulation: the deployments that change its servers, and its targets at
+// each state.
 import type { Row } from '../../src/base/json.ts'
 import type { StoreTransaction } from '../../src/datastore/rows/store.ts'
 import { gatewayTables } from '../../src/model/stored.ts'
 import { type Changes, rowsOf, type Tables } from './tables.ts'
 
-/** How often each is done, of the sum of all. */
+/** The relative frequency of each operation. */
 export const targetWeights = {
   'add target': 12,
   'remove target': 12,
@@ -12,10 +13,10 @@ export const targetWeights = {
 }
 export type TargetOperation = keyof typeof targetWeights
 
-/** Of the route to the upstream. */
+/** The path of the route to the upstream. */
 export const targetPath = '/t0'
 const name = 'pool'
-/** The first one always stays, so there is always an answer. */
+/** The first target is never removed, so that requests always get a response. */
 const [stays, ...others] = [1, 2, 3, 4].map((i) => `10.1.0.${i}:80`) as [string, ...string[]]
 
 const { services, routes, upstreams, targets } = gatewayTables
@@ -33,8 +34,8 @@ export function populateTargets(changes: Changes, made: () => { id: string; crea
 }
 
 /**
- * What an operation does in a transaction; undefined if there is nothing to do it to.
- * @param draw  in [0, 1)
+ * Returns the transaction body of an operation, or undefined if there is no row to apply it to.
+ * @param draw  a random number in [0, 1)
  */
 export function targetWriteOf(
   kind: TargetOperation,
@@ -55,8 +56,11 @@ export function targetWriteOf(
   return (transaction) => transaction.update(targets, where, revise)
 }
 
-/** What comes of a request for `targetPath`, as `sendTo` puts it. A lost history can take all with it. */
-export function answerOfTargets(tables: Tables): string {
+/**
+ * Returns the expected result of a request for `targetPath`, in the format of `sendTo`. A lost history can
+ * remove all targets.
+ */
+export function expectedTargetResult(tables: Tables): string {
   return rowsOf(tables, routes.name, { name }).length > 0 ? '200 target nobody' : '404'
 }
 
@@ -65,9 +69,7 @@ export function hasTarget(tables: Tables, target: string): boolean {
   return rowsOf(tables, targets.name, { target }).some(({ weight }) => Number(weight) > 0)
 }
 
-/**
- * Returns the id of the only upstream. A history that was written anew has the same name under another id.
- */
+/** Returns the id of the only upstream. A history that was rewritten has the same name under another id. */
 export function upstreamIdOf(tables: Tables): unknown {
   return rowsOf(tables, upstreams.name)[0]?.id
 }

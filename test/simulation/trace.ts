@@ -1,17 +1,17 @@
-// What happened, in words, and a hash of it: two runs of one plan say the same.
+// A readable trace of a simulation run, and its hash. Two runs of one plan produce the same trace.
 import type { Scheduler } from './scheduler.ts'
 
-/** What is kept of it: putting what happens into words takes time, and of most seeds nobody asks. */
-export type Kept = 'nothing' | 'hash' | 'lines'
+/** How much of the trace is kept. Formatting takes time, and the trace of most seeds is never read. */
+export type TraceLevel = 'nothing' | 'hash' | 'lines'
 
 export class Trace {
   readonly lines: string[] = []
   readonly #scheduler: Scheduler
-  readonly #kept: Kept
+  readonly #kept: TraceLevel
   #one = 0x811c9dc5
   #two = 0x9e3779b9
 
-  constructor(scheduler: Scheduler, kept: Kept) {
+  constructor(scheduler: Scheduler, kept: TraceLevel) {
     this.#scheduler = scheduler
     this.#kept = kept
   }
@@ -28,7 +28,7 @@ export class Trace {
     if (this.#kept === 'lines') this.lines.push(line)
   }
 
-  /** Of all lines, whether they are kept or not, but for a trace of nothing. */
+  /** The hash of all lines, whether or not they are kept, except at the level `nothing`. */
   get hash(): string {
     return [this.#one, this.#two].map((lane) => (lane >>> 0).toString(16).padStart(8, '0')).join('')
   }

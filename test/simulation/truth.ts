@@ -1,11 +1,11 @@
-// What is right: how states of the datastore follow each other, and what a request must be answered at each
-// of them.
+// The simulation's reference model: how states of the datastore follow each other, and the response that a
+// request must get at each state.
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import type { State } from './datastore.ts'
-import { clientAddress, type Question } from './request.ts'
-import { answerOfRoute, keysForRoute, routePaths } from './routes.ts'
+import { clientAddress, type SimulatedRequest } from './request.ts'
+import { expectedRouteResult, keysForRoute, routePaths } from './routes.ts'
 import { rowsOf, type Tables } from './tables.ts'
-import { answerOfTargets, targetPath } from './targets.ts'
+import { expectedTargetResult, targetPath } from './targets.ts'
 
 /** Whether `later` is `earlier`, or came after it in the same history. */
 export function isAtOrAfter(later: State, earlier: State): boolean {
@@ -16,8 +16,8 @@ export function isAtOrAfter(later: State, earlier: State): boolean {
 
 const known = new WeakMap<State, Map<string, string>>()
 
-/** What comes of a request when the state is all that is known, as `sendTo` puts it. */
-export function answerAt(state: State, question: Question): string {
+/** Returns the expected result of a request at this state, in the format of `sendTo`. */
+export function expectedResultAt(state: State, question: SimulatedRequest): string {
   const { path, key, text } = question
   let answers = known.get(state)
   if (!answers) {
@@ -26,17 +26,19 @@ export function answerAt(state: State, question: Question): string {
   }
   let answer = answers.get(text)
   if (answer === undefined) {
-    answer = routePaths.includes(path) ? answerOfRoute(state.tables, question) : decide(state, path, key)
+    answer = routePaths.includes(path)
+      ? expectedRouteResult(state.tables, question)
+      : decide(state, path, key)
     answers.set(text, answer)
   }
   return answer
 }
 
 function decide({ tables }: State, path: string, key: string | undefined): string {
-  if (path === targetPath) return answerOfTargets(tables)
+  if (path === targetPath) return expectedTargetResult(tables)
   const [api] = rowsOf(tables, 'apis', { request_path: path })
   if (!api) return '404'
-  const guard = guardOf(tables, api)
+  const guard = authPluginOf(tables, api)
   const upstream = String(api.upstream_url).replace('http://', '')
   if (!guard) return `200 ${upstream} nobody`
   if (key === undefined) return '401'
@@ -45,12 +47,12 @@ function decide({ tables }: State, path: string, key: string | undefined): strin
   return `200 ${upstream} ${credential.consumer_id}`
 }
 
-function guardOf(tables: Tables, { id }: Row): Row | undefined {
+function authPluginOf(tables: Tables, { id }: Row): Row | undefined {
   const guards = rowsOf(tables, 'plugins', { name: 'key-auth' })
   return guards.find(({ api_id }) => api_id === id || api_id === null)
 }
 
-/** What is said of the consumer at this API goes before what is said of it at all. */
+/** The consumer's restriction for this API takes precedence over its restriction for all APIs. */
 function isLockedOut(tables: Tables, { id }: Row, { consumer_id }: Row): boolean {
   const rows = rowsOf(tables, 'plugins', { name: 'ip-restriction', consumer_id: consumer_id as string })
   const restriction = rows.find(({ api_id }) => api_id === id) ?? rows.find(({ api_id }) => api_id === null)
@@ -58,14 +60,14 @@ function isLockedOut(tables: Tables, { id }: Row, { consumer_id }: Row): boolean
   return !((restriction.config as JsonObject).whitelist as string[]).includes(clientAddress)
 }
 
-/** The keys under which what `answerAt` needs is cached. */
-export function keysFor({ tables }: State, question: Question): string[] {
+/** Returns the cache keys that `expectedResultAt` needs. */
+export function keysFor({ tables }: State, question: SimulatedRequest): string[] {
   const { path, key } = question
   if (routePaths.includes(path)) return keysForRoute(tables, question)
   const [api] = rowsOf(tables, 'apis', { request_path: path })
   if (!api) return []
   const keys = [`plugins:${api.id}`]
-  const guard = guardOf(tables, api)
+  const guard = authPluginOf(tables, api)
   if (!guard || key === undefined) return keys
   keys.push(`keyauth_credentials:${key}`)
   const [credential] = rowsOf(tables, 'keyauth_credentials', { key })
@@ -74,8 +76,8 @@ export function keysFor({ tables }: State, question: Question): string[] {
 }
 
 /**
- * What is cached under a key at a state: a row, or the plugins of an API or of a consumer; null when there is
- * none.
+ * Returns the value that is cached under a key at a state: a row, or the plugins of an API or of a consumer;
+ * null when there is none.
  */
 export function valueAt({ tables }: State, key: string): Row | Row[] | null {
   const [family, value] = key.split(':') as [string, string]

@@ -1,4 +1,5 @@
-// What carries a node's conversations in a simulated network. Whoever reaches it has the key.
+// The transport of a node's connections in the simulated network. Every peer that reaches it counts as having
+// the cluster key.
 import type { Duplex } from 'node:stream'
 import { codeOf } from '../../src/base/errors.ts'
 import { type Address, formatAddress } from '../../src/base/net/address.ts'

@@ -1,4 +1,4 @@
-// What people do with a cluster meanwhile: they write through any of its nodes, or past them, and ask its
+// The simulation's workload: writes through any node or directly to the datastore, and requests to the
 // workers.
 
 import { codeOf } from '../../src/base/errors.ts'
@@ -12,7 +12,7 @@ import type { Table } from '../../src/model/tables/define.ts'
 import { type SimulatedDataPlane, ticket } from './hybrid.ts'
 import type { SimulatedNode } from './node.ts'
 import type { Operation } from './plan.ts'
-import { clientAddress, type Question, questionOf } from './request.ts'
+import { clientAddress, requestOf, type SimulatedRequest } from './request.ts'
 import {
   addBulkRoutes,
   bulkKeys,
@@ -27,7 +27,7 @@ import { type Changes, rowsOf, type Tables } from './tables.ts'
 import { populateTargets, type TargetOperation, targetPath, targetWeights, targetWriteOf } from './targets.ts'
 import type { World } from './world.ts'
 
-/** How often each is done, of the sum of all. */
+/** The relative frequency of each operation. */
 export const operationWeights = {
   'create api': 3,
   'point api elsewhere': 6,
@@ -50,20 +50,20 @@ export const operationWeights = {
 }
 export type OperationKind = keyof typeof operationWeights | RouteOperation | TargetOperation
 
-/** Few, so that writes and lookups meet. */
+/** There are few paths and keys, so that writes and lookups collide. */
 export const paths = ['/a0', '/a1', '/a2']
 export const keys = ['k0', 'k1', 'k2', 'k3']
 const usedBulkKeys = bulkKeys.slice(0, 300)
 const usernames = ['u0', 'u1', 'u2']
 
-/** An API that asks for a key, and a key. */
+/** An API that requires a key, and a key for it. */
 export interface Guarded {
   readonly place: Row
   readonly key: string
-  readonly question: Question
-  /** To the same API. */
-  readonly keyless: Question
-  /** The key is the other one's of two consumers from now on, and again the first one's. */
+  readonly question: SimulatedRequest
+  /** A request to the same API, without a key. */
+  readonly keyless: SimulatedRequest
+  /** Moves the key to the other of two consumers. The next call moves it back. */
   handOn(): void
 }
 
@@ -117,9 +117,9 @@ export class Workload {
     }
     if (kind.startsWith('write ')) {
       trace.say('psql', kind)
-      // More than a page, and now and then more than is applied event by event.
+      // More rows than one page, and sometimes more than a node applies event by event.
       const much = draws[1] < 0.2 ? 90 : 30
-      this.changePast(kind === 'write much past all nodes' ? much : 3, draws[0])
+      this.changeInDatastore(kind === 'write much past all nodes' ? much : 3, draws[0])
       return
     }
     const nodes = this.#world.nodes.filter((node) => node.serves())
@@ -134,7 +134,7 @@ export class Workload {
     void this.#carryOut(node, kind, write, waits ? 10_000 : 0)
   }
 
-  /** Points an API elsewhere by this node, and waits for all to have that. */
+  /** Changes an API's upstream through this node, and waits until all nodes have applied that. */
   async changeBy(node: SimulatedNode): Promise<void> {
     if (node.dataPlane) return this.#issue(node, node.dataPlane)
     const { datastore } = this.#world
@@ -157,11 +157,11 @@ export class Workload {
   /** Sends a node of a large gateway the requests of many consumers. Each leaves three cache entries. */
   fillCaches(node: SimulatedNode): void {
     for (const [i, key] of usedBulkKeys.entries())
-      this.#world.scheduler.after(i, () => this.#world.ask(node, i, questionOf('/r1', key)))
+      this.#world.scheduler.after(i, () => this.#world.ask(node, i, requestOf('/r1', key)))
   }
 
-  /** People do nothing for a while. */
-  rest(forMs: number): void {
+  /** Pauses the writes for a while. */
+  pauseWrites(forMs: number): void {
     this.#restsUntilMs = this.#world.scheduler.now + forMs
   }
 
@@ -169,9 +169,9 @@ export class Workload {
     return this.#restsUntilMs > this.#world.scheduler.now
   }
 
-  /** Nor does anybody ask for anything: whoever learns of something has looked for it himself. */
+  /** Pauses the requests too, so that a node can detect a change only by its own polling. */
   fallSilent(forMs: number): void {
-    this.rest(forMs)
+    this.pauseWrites(forMs)
     this.#isSilentUntilMs = this.#world.scheduler.now + forMs
   }
 
@@ -179,18 +179,18 @@ export class Workload {
     return this.#isSilentUntilMs > this.#world.scheduler.now
   }
 
-  /** Any request. */
-  question(): Question {
+  /** Returns a random request. */
+  question(): SimulatedRequest {
     const { requests } = this.#world.chance
     const path = this.#paths[Math.floor(requests.fraction() * this.#paths.length)] as string
     const key = requests.fraction() < 0.15 ? undefined : keys[Math.floor(requests.fraction() * keys.length)]
     const isOfBulk = this.#world.plan.settings.isLarge && requests.fraction() < 0.3
-    return questionOf(path, isOfBulk ? pickOf(usedBulkKeys, requests.fraction()) : key)
+    return requestOf(path, isOfBulk ? pickOf(usedBulkKeys, requests.fraction()) : key)
   }
 
-  /** Every request that there is. */
-  everything(): Question[] {
-    return this.#paths.flatMap((path) => [undefined, ...keys].map((key) => questionOf(path, key)))
+  /** Returns every possible request. */
+  everything(): SimulatedRequest[] {
+    return this.#paths.flatMap((path) => [undefined, ...keys].map((key) => requestOf(path, key)))
   }
 
   get #paths(): readonly string[] {
@@ -205,7 +205,7 @@ export class Workload {
     datastore.commit(null, (changes) => addBulkRoutes(changes, made, [`g${++this.#revision}`]))
   }
 
-  /** Like a client, it tries again after an error that says that nothing was written. */
+  /** Like a client, retries after an error that reports that nothing was written. */
   async #issue(node: SimulatedNode, dataPlane: SimulatedDataPlane): Promise<void> {
     const { trace, oracle, marks } = this.#world
     const serial = String(++this.#revision)
@@ -255,7 +255,10 @@ export class Workload {
     }
   }
 
-  /** Asks anywhere for anything while the change is on its way: what is read then is overtaken by it. */
+  /**
+   * Sends random requests to random nodes while a change propagates, so that the change overtakes their
+   * reads.
+   */
   lookMeanwhile(forMs: number): void {
     const { scheduler, chance } = this.#world
     for (let i = 0; i < 4; i++) {
@@ -272,12 +275,12 @@ export class Workload {
     for (let i = 0; i < 40; i++) {
       scheduler.after(3 * writeMs * chance.requests.fraction(), () => {
         const node = this.#world.running(chance.requests.fraction())
-        if (node?.serves()) this.#world.ask(node, i, questionOf(targetPath, undefined))
+        if (node?.serves()) this.#world.ask(node, i, requestOf(targetPath, undefined))
       })
     }
   }
 
-  /** Asks everywhere for everything that might be new, right after an answer. */
+  /** Right after a write has returned, sends every node all requests that it might affect. */
   #look(): void {
     for (const node of this.#world.nodes) {
       if (!node.serves()) continue
@@ -363,8 +366,9 @@ export class Workload {
   }
 
   /**
-   * By psql, while it is asked for: an API gets a guard, and a key that changes hands; then both go at once.
-   * Whoever has read the one before that and the other after it knows what never was.
+   * Writes directly to the datastore while requests run: an API gets key-auth and a key moves to another
+   * consumer, and then both are deleted at once. A node that combines a read from before that with a read
+   * from after it sees a state that never existed.
    */
   #guardForAMoment([one, other, pause]: Operation['draws']): void {
     const { datastore, scheduler, chance } = this.#world
@@ -381,8 +385,8 @@ export class Workload {
     for (const i of [0, 1]) scheduler.after(againMs + 2 * i, handOn)
     scheduler.after(momentMs * (0.7 + 0.4 * pause), () =>
       datastore.commit(null, (changes) => {
-        // Now and then the guard stays: then it matters who has the key in mind still.
-        if (pause < 0.6) for (const row of guardsOf(place, changes)) changes.remove('plugins', row)
+        // Sometimes the plugin stays, so that it matters which nodes still have the key cached.
+        if (pause < 0.6) for (const row of authPluginsOf(place, changes)) changes.remove('plugins', row)
         for (const row of changes.rows('keyauth_credentials', { key }))
           changes.remove('keyauth_credentials', row)
       }),
@@ -390,8 +394,8 @@ export class Workload {
   }
 
   /**
-   * By psql: an API gets a guard, and somebody a key. Undefined when there is no API, or nobody to hand it on
-   * to.
+   * Writes directly to the datastore: an API gets key-auth, and a consumer gets a key. Returns undefined if
+   * there is no API, or no second consumer to move the key to.
    */
   guard(one: number, other: number): Guarded | undefined {
     const { datastore, trace } = this.#world
@@ -406,7 +410,7 @@ export class Workload {
       for (const row of changes.rows('keyauth_credentials', { key }))
         changes.remove('keyauth_credentials', row)
       if (!changes.rows('apis').some(({ id }) => id === place.id)) return
-      if (guardsOf(place, changes).length === 0) changes.insert(plugin, guard(place), made())
+      if (authPluginsOf(place, changes).length === 0) changes.insert(plugin, guard(place), made())
       changes.insert(credential, { consumer_id: owner.id as string, key }, made())
     })
     const handOn = () =>
@@ -417,12 +421,15 @@ export class Workload {
         if (held && isThere) changes.update(credential, held, { ...held, consumer_id: to.id as string })
       })
     const path = String(place.request_path)
-    const [question, keyless] = [questionOf(path, key), questionOf(path, undefined)]
+    const [question, keyless] = [requestOf(path, key), requestOf(path, undefined)]
     return { place, key, question, keyless, handOn: () => void handOn() }
   }
 
-  /** By psql: no node knows of it until the datastore says so. Several rows, one transaction. */
-  changePast(rows: number, draw = 0): void {
+  /**
+   * Changes several rows in one transaction, directly in the datastore. Nodes detect that only through the
+   * datastore.
+   */
+  changeInDatastore(rows: number, draw = 0): void {
     const { datastore } = this.#world
     datastore.commit(null, (changes) => {
       for (let i = 0; i < rows; i++) {
@@ -434,13 +441,13 @@ export class Workload {
   }
 }
 
-/** What a write takes, about. */
+/** The approximate duration of a write. */
 const writeMs = 25
 /** A data plane whose link was reset has a new one by then. */
 const retryMs = 200
 /** Each write has an author of its own, by which it is found in the log. */
 const actorPrefix = 'write '
-/** Some of them take the same name or change the same row, and are refused within their batch. */
+/** Some of them take the same name or change the same row, and are rejected within their batch. */
 const crowdKinds = [
   'point api elsewhere',
   'create consumer',
@@ -451,10 +458,12 @@ const crowdKinds = [
   'give key',
   'take key',
 ] as const
-/** Long enough for a node to hear of the one change, and to read something before it hears of the next. */
+/**
+ * Long enough for a node to be notified of one change, and to read something before the next notification.
+ */
 const momentMs = 30
 
-function guardsOf({ id }: Row, changes: Changes): Row[] {
+function authPluginsOf({ id }: Row, changes: Changes): Row[] {
   return changes.rows('plugins', { api_id: id as string, name: 'key-auth' })
 }
 
@@ -476,7 +485,7 @@ function numbering({ id }: Row): Row {
   return { name: 'correlation-id', api_id: id as string, config }
 }
 
-/** A consumer is let in from one address alone, at one API or at all. */
+/** Admits a consumer from only one address, at one API or at all APIs. */
 function restricting({ id }: Row, api: Row | null, address: string): Row {
   const api_id = (api?.id ?? null) as string | null
   return { name: 'ip-restriction', api_id, consumer_id: id as string, config: { whitelist: [address] } }

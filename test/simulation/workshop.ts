@@ -1,4 +1,5 @@
-// Makes a mistake in a copy of the source, and counts the seeds until the oracle sees it.
+// Injects a mistake (see mutations.ts) into a copy of the source, and counts the seeds until the oracle
+// detects it.
 import { execFile } from 'node:child_process'
 import { cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,18 +8,18 @@ import { promisify } from 'node:util'
 import { root } from '../support/sources.ts'
 import type { Mutation } from './mutations.ts'
 
-export interface Found {
+export interface Detection {
   readonly mistake: string
   /** How many seeds it took; undefined when none found it. */
   readonly seeds: number | undefined
-  /** What did not hold. */
+  /** The invariant that was violated. */
   readonly claim: string | undefined
   /** The file of the scenario that has found it in place of a seed. */
   readonly scenario?: string
 }
 
-/** The copy that mistakes are made in, one after the other. */
-export class Workshop {
+/** The copy of the source into which mistakes are injected, one at a time. */
+export class MutationSandbox {
   readonly #dir: string
   readonly #seedsMax: number
 
@@ -27,10 +28,10 @@ export class Workshop {
     this.#seedsMax = seedsMax
   }
 
-  /** @param seedsMax  beyond it a mistake counts as not found */
-  static async open(seedsMax: number): Promise<Workshop> {
+  /** @param seedsMax  after this many seeds, a mistake counts as not found */
+  static async open(seedsMax: number): Promise<MutationSandbox> {
     const dir = await mkdtemp(join(tmpdir(), 'troop-mutants-'))
-    const workshop = new Workshop(dir, seedsMax)
+    const workshop = new MutationSandbox(dir, seedsMax)
     for (const path of [
       'package.json',
       'src',
@@ -47,9 +48,9 @@ export class Workshop {
 
   /**
    * Runs seeds until one fails.
-   * @throws when the mistake can't be made any more
+   * @throws if the mistake no longer applies to the source
    */
-  async try({ mistake, edits, hybrid, fleet, scenario }: Mutation, seed: number): Promise<Found> {
+  async try({ mistake, edits, hybrid, fleet, scenario }: Mutation, seed: number): Promise<Detection> {
     if (scenario && (await this.#fails(scenario)))
       throw new Error(`"${mistake}": its scenario fails without it`)
     const originals = new Map<string, string>()
@@ -92,7 +93,7 @@ export class Workshop {
     seed: number,
     hybrid = false,
     fleet = false,
-  ): Promise<Pick<Found, 'seeds' | 'claim'>> {
+  ): Promise<Pick<Detection, 'seeds' | 'claim'>> {
     const file = join(this.#dir, 'test', 'simulation', 'first-failure.ts')
     const { stdout } = await promisify(execFile)(process.execPath, [
       file,

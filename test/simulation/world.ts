@@ -1,5 +1,5 @@
-// A whole cluster in one process: its machines and their network, its datastore, what people do with it, what
-// goes wrong, and the oracle that looks on. One plan, one history.
+// A whole simulated cluster in one process: its machines, network and datastore, the workload, the faults,
+// and the oracle that checks the invariants. One plan always produces the same history.
 
 import { Keyring } from '../../src/base/keyring.ts'
 import type { LogFields, Logger } from '../../src/base/logs/logger.ts'
@@ -7,22 +7,22 @@ import { isDataPlane } from '../../src/cluster/membership/member.ts'
 import { sealedColumnsOf } from '../../src/node/host/sealed-columns.ts'
 import type { CopyState } from '../../src/reports/copy-state.ts'
 import { askForEverything } from './ambush-steps.ts'
-import { chanceFor } from './chance.ts'
+import { randomFor } from './chance.ts'
 import { checkCommit } from './copy-oracle.ts'
 import { Datastore, type State } from './datastore.ts'
 import { Disk } from './disk.ts'
 import { type FaultSpec, faultSpecs } from './faults.ts'
 import { KeyFiles } from './key-files.ts'
-import { Marks } from './marks.ts'
+import { SituationCounts } from './marks.ts'
 import { Network } from './network.ts'
 import { type Directory, plugins, SimulatedNode } from './node.ts'
 import { Oracle, type Violation } from './oracle.ts'
 import { hasPhantom } from './phantom-row.ts'
 import { type Fault, hostOf, type Plan } from './plan.ts'
-import type { Question } from './request.ts'
+import type { SimulatedRequest } from './request.ts'
 import { Scheduler } from './scheduler.ts'
 import { Server } from './session.ts'
-import { type Kept, Trace } from './trace.ts'
+import { Trace, type TraceLevel } from './trace.ts'
 import { Workload } from './workload.ts'
 
 export interface Outcome {
@@ -30,25 +30,28 @@ export interface Outcome {
   readonly hash: string
   readonly lines: readonly string[]
   readonly marks: ReadonlyMap<string, number>
-  /** Happenings, and simulated ms. */
+  /** The number of scheduler events, and the simulated milliseconds. */
   readonly turns: number
   readonly spanMs: number
 }
 
-/** Between two requests that nobody has a reason for, in ms. */
+/** The interval between two background requests, in ms. */
 const requestGapMs = 30
-/** After a question was put off by a fault, for so long what comes of it may be due to it. */
+/** For this long after a fault has delayed a query, that fault may explain the query's result. */
 const aftermathMs = 8000
-/** A data plane has noticed a silent link and opened another after this. */
+/** A data plane has noticed a silent link and opened another after this time. */
 const relinkMs = 16_000
-/** From its start to a node's registration, about. */
+/** The approximate time from a node's start to its registration. */
 const joinMs = 40
-/** A node that could not start is started again. */
+/** The delay before a node that failed to start is started again. */
 const restartMs = 700
-/** All have been at home for a while by then, whoever had to move. */
+/**
+ * By then, all nodes have been stable for a while, including those that had to reconnect or register again.
+ */
 const calmLimitMs = 15_000
 /**
- * After everything was mended: the slowest of what was under way has ended by then, and all have met again.
+ * The time after all faults have ended, by which the slowest pending operation has finished and all nodes
+ * have reconnected.
  */
 const settleMs = 45_000
 
@@ -61,7 +64,7 @@ export class World {
   readonly plan: Plan
   readonly scheduler = new Scheduler()
   readonly trace: Trace
-  readonly marks = new Marks()
+  readonly marks = new SituationCounts()
   readonly network: Network
   readonly datastore: Datastore
   readonly server: Server
@@ -70,14 +73,14 @@ export class World {
   readonly keyFiles: KeyFiles
   /** The machines that data planes dial. */
   readonly carriers: readonly string[]
-  readonly chance: { readonly requests: ReturnType<typeof chanceFor> }
-  /** Those that run, or stand still. */
+  readonly chance: { readonly requests: ReturnType<typeof randomFor> }
+  /** The nodes that are running or paused. */
   nodes: SimulatedNode[] = []
-  /** True from the loss of the datastore until a person has dealt with it. */
+  /** True from the loss of the datastore until an operator has dealt with it. */
   isRestoring = false
   /** The number of faults that have begun or ended. */
   faultSteps = 0
-  /** The sentences of errors that a scenario causes on purpose. */
+  /** The error messages that a scenario causes on purpose. */
   readonly expectedErrors = new Set<string>()
   /** Includes the disks of machines on which no node runs. */
   readonly disks = new Set<Disk>()
@@ -86,26 +89,26 @@ export class World {
   readonly #seats: string[]
   readonly #hostNames = new Map<string, string>()
   readonly #incarnations = new Map<string, number>()
-  /** By the calls that end them. */
+  /** The active disturbances, keyed by the functions that end them. */
   readonly #disturbances = new Map<() => void, { readonly hosts: readonly string[]; untilMs: number }>()
-  /** How to end the faults that last. */
+  /** The functions that end the active faults. */
   readonly #ends = new Set<() => void>()
   #lastFaultMs = Number.NEGATIVE_INFINITY
   /** The number of faults that may break the links of data planes, and when the last one ended. */
   readonly #linkFaults = { lasting: 0, endedMs: Number.NEGATIVE_INFINITY }
   #isOver = false
-  /** True from the moment at which all have come together, until the next fault. */
+  /** True from the moment at which the cluster has converged, until the next fault. */
   #isSettled = false
 
-  constructor(plan: Plan, kept: Kept = 'nothing') {
+  constructor(plan: Plan, kept: TraceLevel = 'nothing') {
     const { seed } = plan
     this.plan = plan
     this.trace = new Trace(this.scheduler, kept)
-    this.network = new Network(this.scheduler, chanceFor(seed, 'network'))
-    this.datastore = new Datastore(this.scheduler, chanceFor(seed, 'datastore'))
+    this.network = new Network(this.scheduler, randomFor(seed, 'network'))
+    this.datastore = new Datastore(this.scheduler, randomFor(seed, 'datastore'))
     this.datastore.replicaLagMs = plan.replicaLagMs
-    this.server = new Server(this.datastore, this.network, chanceFor(seed, 'server'))
-    this.chance = { requests: chanceFor(seed, 'requests') }
+    this.server = new Server(this.datastore, this.network, randomFor(seed, 'server'))
+    this.chance = { requests: randomFor(seed, 'requests') }
     this.oracle = new Oracle(this)
     this.workload = new Workload(this)
     this.keyFiles = new KeyFiles(this)
@@ -113,7 +116,10 @@ export class World {
     this.carriers = plan.dataPlanes ? this.#seats.slice(0, -plan.dataPlanes) : []
   }
 
-  /** Everything, from the first start to the last check. In a turn of its own: see scheduler.ts. */
+  /**
+   * Runs everything, from the first start to the last check. It must run in its own macrotask: see
+   * scheduler.ts.
+   */
   run(): Outcome {
     this.begin()
     const { warmUpMs, unrestMs, faults } = this.plan
@@ -122,7 +128,7 @@ export class World {
     return this.end()
   }
 
-  /** Nodes are started, and what the plan has takes its course as time passes. */
+  /** Starts the nodes, and schedules the plan's faults and writes. */
   begin(): void {
     const { scheduler, plan } = this
     if (plan.settings.isSealed) {
@@ -140,11 +146,11 @@ export class World {
     this.#askOnAndOn()
   }
 
-  /** Everything is mended, comes together and is held against what is right. */
+  /** Ends all faults, waits for the cluster to converge, and checks the final state. */
   end(): Outcome {
     const { scheduler, oracle } = this
     this.#isOver = true
-    this.workload.rest(Number.POSITIVE_INFINITY)
+    this.workload.pauseWrites(Number.POSITIVE_INFINITY)
     for (const end of [...this.#ends]) end()
     if (!oracle.violation) this.#settle()
     for (const node of this.nodes) {
@@ -173,7 +179,7 @@ export class World {
     return this.#hostNames.get(host) ?? 'sim'
   }
 
-  /** One of those that run, by a draw. */
+  /** Picks a running node by the random number `draw`. */
   running(draw: number): SimulatedNode | undefined {
     const running = this.nodes.filter(({ process }) => process.state === 'running')
     return running[Math.floor(draw * running.length)]
@@ -188,7 +194,7 @@ export class World {
     const index = this.#seats.indexOf(host)
     const label = `n${index + 1}${time > 1 ? `.${time}` : ''}`
     if (index >= (plan.settings.copy?.machinesWithout ?? Number.POSITIVE_INFINITY)) {
-      directory.disk ??= new Disk(this.scheduler, chanceFor(plan.seed, `disk of ${label}`))
+      directory.disk ??= new Disk(this.scheduler, randomFor(plan.seed, `disk of ${label}`))
       this.disks.add(directory.disk)
     }
     const node: SimulatedNode = new SimulatedNode({
@@ -203,7 +209,7 @@ export class World {
       carriers: this.carriers,
       server,
       settings: plan.settings,
-      random: chanceFor(plan.seed, label),
+      random: randomFor(plan.seed, label),
       clockRate: plan.clockRates[index] ?? 1,
       logger: this.#loggerOf(label, () => node),
       watcher: {
@@ -221,8 +227,8 @@ export class World {
       },
       onWaiting: ({ error, blocker, isCatchingUp }) => {
         if (blocker === undefined) return
-        // A node that has resumed may learn from the log or from others that its life is over, and must then
-        // wait.
+        // A node that has resumed may detect from the log or from other nodes that its generation has ended,
+        // and must then wait.
         if (!isCatchingUp) this.oracle.restores.checkRefusedStart(node, error, blocker)
         trace.say(label, 'waits', { obstacle: blocker })
         this.marks.note(isCatchingUp ? 'start: waited for other nodes' : 'start: refused by the copy')
@@ -234,7 +240,7 @@ export class World {
       },
     })
     trace.say(label, 'starts')
-    // It registers soon: what is read until then is to be read again.
+    // The node registers soon, and must read again whatever it has read until then.
     this.workload.lookMeanwhile(joinMs)
     this.nodes.push(node)
     this.oracle.watch(node)
@@ -259,19 +265,19 @@ export class World {
     )
   }
 
-  /** Nobody runs on that machine any more. */
+  /** Marks that machine as no longer running any node. */
   retire(host: string): void {
     this.#seats.splice(this.#seats.indexOf(host), 1, `${host} (gone)`)
     for (const node of this.nodes) if (node.host === host) node.process.kill()
   }
 
-  ask(node: SimulatedNode, worker: number, question: Question): void {
+  ask(node: SimulatedNode, worker: number, question: SimulatedRequest): void {
     const found = node.workers[worker % node.workers.length]
     if (!found || node.process.state !== 'running') return
     node.ask(worker, question, this.oracle.asked(node, found, question))
   }
 
-  /** What these nodes ask of the datastore may come late or not at all, until the call that is returned. */
+  /** Marks these nodes' datastore queries as possibly late or lost, until the returned function is called. */
   disturb(hosts: readonly string[] = [...this.#seats]): () => void {
     const disturbance = { hosts, untilMs: Number.POSITIVE_INFINITY }
     const calm = () => {
@@ -281,7 +287,7 @@ export class World {
     return calm
   }
 
-  /** Data planes may lack a way to the datastore, until the call that is returned. */
+  /** Marks data planes as possibly lacking a path to the datastore, until the returned function is called. */
   breakLinks(): () => void {
     this.#linkFaults.lasting++
     return () => {
@@ -290,9 +296,9 @@ export class World {
     }
   }
 
-  /** @param but  what `disturb` returned, of a disturbance that is not meant */
+  /** @param but  the result of `disturb` for a disturbance to ignore */
   isDisturbed(host: string, but?: () => void): boolean {
-    // Any fault may hit the way of a data plane, which leads through another node.
+    // Any fault may hit the path of a data plane, which leads through another node.
     if (this.#isCarried(host) && !this.#isSettled && !this.isCalm(relinkMs)) return true
     return this.keyFiles.wasFrozenSince(host, this.scheduler.now - aftermathMs) || this.#isHit(host, but)
   }
@@ -314,13 +320,13 @@ export class World {
     )
   }
 
-  /** Whether nothing was wrong anywhere for so long, and all have met before that. */
+  /** Returns true if no fault was active for this long, and all nodes had connected before that. */
   isCalm(forMs: number): boolean {
     const sinceMs = Math.max(this.#lastFaultMs, this.plan.warmUpMs)
     return this.#ends.size === 0 && this.scheduler.now - sinceMs > (this.#lastFaultMs > 0 ? forMs : 0)
   }
 
-  /** Begins a fault, now. Returns the call that ends it before its time. */
+  /** Begins a fault, now. Returns the call that ends it early. */
   strike({ kind, id, forMs, draws }: Omit<Fault, 'atMs'>): () => void {
     const { begin, breaksLeases, losesWrites, sparesLinks } = specOf(kind)
     const end = begin(this, draws)
@@ -382,13 +388,13 @@ export class World {
     })
   }
 
-  /** C4 and C5: mended, everything comes together by itself. */
+  /** C4 and C5: once all faults have ended, the cluster converges by itself. */
   #settle(): void {
     const { scheduler, oracle, datastore, trace } = this
     trace.say('world', 'nothing is wrong any more')
     const isSettled = () => this.#unsettled() === undefined
     const untilMs = scheduler.now + settleMs
-    // A write that has waited for a lock until now is not everywhere at once.
+    // A write that has waited for a lock until now does not reach all nodes at once.
     for (let head: State | undefined; head !== datastore.head; ) {
       const leftMs = untilMs - scheduler.now
       if (leftMs < 0 || scheduler.runUntil(isSettled, leftMs, 50) === undefined) {
@@ -437,7 +443,7 @@ export class World {
     scheduler.run(1000)
   }
 
-  /** Whoever has come together reaches everybody: a write by any node is complete. */
+  /** After convergence every node reaches all others, so a write through any node is complete. */
   #writeByAll(): void {
     const { scheduler, plan, oracle } = this
     if (scheduler.runUntil(() => oracle.isCalm(), calmLimitMs, 50) === undefined) {
@@ -453,7 +459,7 @@ export class World {
     const behind = this.nodes.find((node) => !node.serves() || node.applied.digest !== head.digest)
     if (this.nodes.length < this.#seats.filter((host) => !host.endsWith(')')).length) return 'C4: not all run'
     if (behind) return `C4: ${behind.label} is at ${behind.applied.position}, the log at ${head.position}`
-    const uncopied = this.nodes.find(({ agent: { copyState } }) => !isAtRest(copyState))
+    const uncopied = this.nodes.find(({ agent: { copyState } }) => !isIdle(copyState))
     if (uncopied) return `C4: the copy of ${uncopied.label} is ${JSON.stringify(uncopied.agent.copyState)}`
     const unannounced = this.nodes.find(
       ({ name, announced }) =>
@@ -467,7 +473,7 @@ export class World {
     return disagreement && `C5: ${disagreement}`
   }
 
-  /** What its own counts say that it has been through. */
+  /** Records the situations that the node's own counters show. */
   #gather({ agent }: SimulatedNode): void {
     for (const [reason, times] of Object.entries(agent.follower.counts().loads))
       this.marks.note(`load: ${reason}`, times)
@@ -537,7 +543,7 @@ const afterUnknownErrors: ReadonlySet<string> = new Set([
   excluded,
 ])
 
-function isAtRest({ state, resumedMs }: CopyState): boolean {
+function isIdle({ state, resumedMs }: CopyState): boolean {
   return state === 'off' || (state === 'complete' && resumedMs === undefined)
 }
 

@@ -1,5 +1,5 @@
-// How soon the others know that a node is gone, and how soon that it is back. Nodes log the very step in
-// which their view changes: hearing that keeps nobody busy, as asking them again and again would.
+// Measures how soon the other nodes detect that a node has failed, and that it is back. Nodes log each change
+// of their membership view. Reading those logs adds no load, whereas polling would.
 import { systemClock, withTimeout } from '../../../src/base/clock.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import type { Fleet } from './fleet.ts'
@@ -7,30 +7,30 @@ import type { Fleet } from './fleet.ts'
 export type Fault = 'SIGKILL' | 'SIGSTOP'
 
 export interface Detection {
-  /** From the signal until each of the others called the node failed, by round. */
+  /** From the signal until each other node marked the node as failed, by round. */
   readonly failedMs: readonly (readonly number[])[]
   /**
-   * From SIGCONT, or from the registration of a node that was started again, until each of the others knew
-   * it.
+   * From SIGCONT, or from the registration of a node that was started again, until each other node detected
+   * that.
    */
   readonly backMs: readonly (readonly number[])[]
-  /** Times that a member was called failed that was not, or once more than it was. */
+  /** How often a running member was marked as failed, or a failed member was marked again. */
   readonly falseAlarms: number
 }
 
-/** Far beyond what is measured: what takes longer is a fault of its own. */
+/** Far above the expected times, so exceeding it indicates a bug. */
 const limitMs = 60_000
 
 export interface DetectionOptions {
   readonly rounds: number
   /**
-   * Before each fault: nodes that were late themselves, by a start or a pause, trust themselves again by
-   * then.
+   * The pause before each fault. By its end, nodes that were delayed by a start or a pause trust their own
+   * timing again.
    */
   readonly calmMs: number
 }
 
-/** Takes one node after the other, and puts each back before the next. */
+/** Stops or kills one node at a time, and restores it before the next. */
 export async function timeDetection(
   fleet: Fleet,
   fault: Fault,
@@ -44,7 +44,7 @@ export async function timeDetection(
     const others = fleet.nodes.filter((node) => node !== victim)
 
     await systemClock.sleep(calmMs)
-    const noticed = hear(others, lifeOf(victim), 'failed')
+    const noticed = waitForLogLines(others, generationOf(victim), 'failed')
     const struckMs = systemClock.monotonic()
     victim.signal(fault)
     failedMs.push((await noticed).map((at) => at - struckMs))
@@ -61,9 +61,9 @@ export async function timeDetection(
 
 interface Revival {
   readonly sinceMs: number
-  /** Resolves once it serves again. */
+  /** Resolves once the node serves again. */
   readonly launched: Promise<void>
-  /** When each of the others knew. */
+  /** The time at which each other node detected the return. */
   readonly known: Promise<readonly number[]>
 }
 
@@ -74,7 +74,7 @@ async function revive(
   fault: Fault,
 ): Promise<Revival> {
   if (fault === 'SIGSTOP') {
-    const known = hear(others, lifeOf(victim), 'back')
+    const known = waitForLogLines(others, generationOf(victim), 'back')
     const sinceMs = systemClock.monotonic()
     victim.signal('SIGCONT')
     return { sinceMs, launched: Promise.resolve(), known }
@@ -83,23 +83,24 @@ async function revive(
   const launched = fleet.relaunch(victim)
   await Promise.race([launched, victim.logged(registration)])
   const sinceMs = systemClock.monotonic()
-  // Nobody has heard of this life before: what was logged until now may be looked through too.
-  return { sinceMs, launched, known: hear(others, lifeOf(victim), 'joined', 0) }
+  // This generation (the number of the node's registration) is new, so earlier log output can be searched
+  // too.
+  return { sinceMs, launched, known: waitForLogLines(others, generationOf(victim), 'joined', 0) }
 }
 
 const registration = /"life":(\d+),"msg":"registered"/
 
-function lifeOf(node: NodeProcess): string {
+function generationOf(node: NodeProcess): string {
   const life = registration.exec(node.output)?.[1]
   if (life === undefined) throw new Error('the node did not say that it is registered')
   return life
 }
 
 /**
- * When each of `nodes` said so of the member with that life, in what it printed from now, or from its
- * beginning, on.
+ * Returns when each of `nodes` logged the message about the member with that generation. It searches the
+ * output from now on, or from its beginning.
  */
-async function hear(
+async function waitForLogLines(
   nodes: readonly NodeProcess[],
   life: string,
   what: 'failed' | 'back' | 'joined',

@@ -1,5 +1,5 @@
-// The nodes of a benchmark: real processes on one datastore, each in sight of all others before anything is
-// measured.
+// The nodes of a benchmark: real processes on one datastore, each of which has discovered all others before
+// anything is measured.
 import { Agent } from 'node:http'
 import { systemClock, withTimeout } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -11,22 +11,22 @@ import { until } from '../../support/wait.ts'
 
 export interface FleetOptions {
   readonly size: number
-  /** Of `cluster`. */
+  /** Settings in the `cluster` section. */
   readonly settings?: JsonObject
-  /** Whether nodes do not look for each other: each is in a cluster of its own, on the same datastore. */
+  /** True if nodes do not discover each other: each is in its own cluster, on the same datastore. */
   readonly apart?: boolean
 }
 
-/** As many as start at a time: one per core of a small machine. */
+/** The number of nodes that start at once: one per core of a small machine. */
 const starters = 2
-/** 30 nodes need 120 connections, of the 200 that the server takes. */
+/** 30 nodes need 120 connections, of the 200 that the server allows. */
 const poolSize = 3
-/** The least that a node takes, so that 30 fit into a small machine. */
+/** The minimum that a node accepts, so that 30 nodes fit on a small machine. */
 const leastMemory = { workers: 1, memory_cache_size: 32 }
-/** Nodes that do not agree by then have a fault, and are not worth measuring. */
+/** Nodes that do not agree by then are broken, and are not worth measuring. */
 const listLimitMs = 60_000
 
-/** Starts nodes on a fresh database of `server`, hands them to `work`, and takes them away again. */
+/** Starts nodes on a fresh database of `server`, hands them to `work`, and removes them afterwards. */
 export async function withFleet<T>(
   server: TestServer,
   options: FleetOptions,
@@ -44,13 +44,13 @@ export async function withFleet<T>(
 export class Fleet {
   readonly #group: NodeGroup
   readonly #agents = new Set<Agent>()
-  /** How much of each node's output has been looked through for alarms. */
+  /** How much of each node's output has been searched for reports of failed members. */
   readonly #lookedThrough = new Map<NodeProcess, number>()
   #alarms = 0
 
   constructor(group: NodeGroup) {
     this.#group = group
-    // The shortest answer that there is: a measurement is to be of the node.
+    // The shortest possible response, so that the measurement reflects the node alone.
     group.upstream.answer = (_, response) => response.writeHead(204).end()
   }
 
@@ -72,7 +72,7 @@ export class Fleet {
     const startInTurn = async () => {
       while (left-- > 0) await this.#startNode(cluster)
     }
-    // All have ended before one that failed is reported: none starts behind the back of `remove`.
+    // Waits for all starts before it reports a failure, so that no node starts after `remove` has run.
     const lanes = await Promise.allSettled(Array.from({ length: starters }, startInTurn))
     for (const lane of lanes) if (lane.status === 'rejected') throw lane.reason
     await this.list(this.nodes, 'alive', apart ? 1 : size)
@@ -82,7 +82,7 @@ export class Fleet {
   async list(nodes: readonly NodeProcess[], status: 'alive' | 'failed', count: number): Promise<void> {
     const lists = async (node: NodeProcess) =>
       (await node.ask('GET', `/cluster?status=${status}`)).body.total === count
-    // One after the other: nodes that form a cluster have enough to do.
+    // Queries one node at a time, since nodes are busy while they form a cluster.
     const listed = (async () => {
       for (const node of nodes) await until(() => lists(node))
     })()
@@ -94,7 +94,7 @@ export class Fleet {
     )
   }
 
-  /** A client with one connection that is kept: to a node's proxy or its Admin API. */
+  /** Returns a client with one keep-alive connection to a node's proxy or Admin API. */
   client(url: string): (target: string, asked?: RawRequest) => Promise<RawResponse> {
     const { host, port } = new URL(url)
     const agent = new Agent({ keepAlive: true, maxSockets: 1 })
@@ -103,14 +103,14 @@ export class Fleet {
       ask(Number(port), target, { ...asked, headers: ['Host', host, ...headers], agent })
   }
 
-  /** Starts a node again that has ended. */
+  /** Restarts a node that has exited. */
   async relaunch(node: NodeProcess): Promise<void> {
     this.#lookThrough(node)
     this.#lookedThrough.delete(node)
     await node.launch()
   }
 
-  /** How often nodes called a member failed since this was last asked. */
+  /** Returns how often nodes marked a member as failed since the last call. */
   takeAlarms(): number {
     for (const node of this.nodes) this.#lookThrough(node)
     const alarms = this.#alarms
@@ -118,7 +118,7 @@ export class Fleet {
     return alarms
   }
 
-  /** From now on nobody is notified of a change. */
+  /** Turns off change notifications for all nodes. */
   silence(): Promise<void> {
     return this.#group.silence()
   }

@@ -1,31 +1,34 @@
-// How long it takes until a change is served: nodes are asked for it, each one request after the other, until
-// their proxies know it.
+// Measures how long it takes until a change is served. Each node's proxy gets one request after another until
+// its response reflects the change.
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import type { RawResponse } from '../../support/proxy/raw-http.ts'
 import type { Fleet } from './fleet.ts'
-import { type Way, Writer } from './writer.ts'
+import { type WriteMode, Writer } from './writer.ts'
 
 /** One change. Times are on the monotonic clock. */
 export interface Served {
   readonly sentMs: number
   readonly answeredMs: number
-  /** When the first answer by the new state had come, from each node other than the writer. */
+  /** When each node other than the writer first responded according to the new state. */
   readonly seenMs: readonly number[]
-  /** Nodes whose first answer to a request sent after the write's answer was by the old state. */
+  /**
+   * The nodes that still served the old state to the first request that was sent after the write had
+   * returned.
+   */
   readonly stale: number
 }
 
 export interface ServingOptions {
   readonly rounds: number
-  readonly way: Way
-  /** Between two requests to one node. Default 0: as fast as it answers. */
+  readonly way: WriteMode
+  /** The pause between two requests to one node. Default: 0. */
   readonly pauseMs?: number
 }
 
-/** Between two changes: what the one before caused is over by then. */
+/** The pause between two changes, in which the work of the previous change finishes. */
 const settleMs = 50
-/** The first changes make connections, and are not counted. */
+/** The first changes open connections, and are not counted. */
 const warmUps = 3
 
 export async function timeServing(fleet: Fleet, options: ServingOptions): Promise<readonly Served[]> {
@@ -59,13 +62,13 @@ export async function timeServing(fleet: Fleet, options: ServingOptions): Promis
 }
 
 interface Watching {
-  /** The write's answer, and whether it has come. */
+  /** The write's pending response, and whether it has arrived. */
   readonly written: Promise<unknown>
   readonly isAnswered: () => boolean
   readonly pauseMs: number
 }
 
-/** Asks until the new state is seen, and until one request was sent after the write was answered. */
+/** Polls until the new state is seen, and until one request was sent after the write returned. */
 async function watch(
   ask: () => Promise<RawResponse>,
   { written, isAnswered, pauseMs }: Watching,

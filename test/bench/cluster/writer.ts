@@ -1,4 +1,4 @@
-// Adds APIs, one by one and each in one of three ways.
+// Adds APIs one at a time, each in one of three write modes.
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import { api } from '../../../src/kong08/entities/api.ts'
@@ -7,13 +7,13 @@ import type { RawRequest, RawResponse } from '../../support/proxy/raw-http.ts'
 import type { Fleet } from './fleet.ts'
 
 /**
- * `all` and `none`: to the first node's Admin API, with that `X-Troop-Wait`. `commit`: the same row by the
- * same statements, committed from here, so that no node knows of it by having done it.
+ * `all` and `none`: writes to the first node's Admin API, with that value of `X-Troop-Wait`. `commit`: runs
+ * the same SQL statements from this process, so that no node knows of the change as its author.
  */
-export type Way = 'commit' | 'none' | 'all'
+export type WriteMode = 'commit' | 'none' | 'all'
 
 export class Writer {
-  /** Answers to `all` that did not say that all nodes have it. */
+  /** The number of responses in mode `all` that did not confirm the change on all nodes. */
   incomplete = 0
   readonly #fleet: Fleet
   readonly #database: Database
@@ -27,8 +27,8 @@ export class Writer {
     this.#admin = fleet.client(fleet.nodes[0]?.admin as string)
   }
 
-  /** Resolves with the answer. */
-  async write(way: Way, name: string): Promise<void> {
+  /** Resolves with the response. */
+  async write(way: WriteMode, name: string): Promise<void> {
     const row = { name, request_path: `/${name}`, upstream_url: this.#fleet.upstreamUrl }
     if (way === 'commit') {
       await this.#store.write(null, (rows) => rows.insert(api, row))

@@ -1,14 +1,15 @@
-// How long a write takes until it is answered, by its way: they take turns, so that a slow moment hits all.
+// Measures the response time of a write in each write mode. The modes alternate, so that a slow moment of the
+// machine affects all of them.
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Fleet } from './fleet.ts'
-import { type Way, Writer } from './writer.ts'
+import { type WriteMode, Writer } from './writer.ts'
 
-/** Durations by way. */
-export type WriteTimes = Readonly<Record<Way, readonly number[]>> & { readonly incomplete: number }
+/** Durations by write mode. */
+export type WriteTimes = Readonly<Record<WriteMode, readonly number[]>> & { readonly incomplete: number }
 
-/** Between two writes: what the one before caused on the other nodes is over by then. */
+/** The pause between two writes, in which the other nodes finish the work of the previous write. */
 const pauseMs = 50
-/** The first writes make connections and plans, and are not counted. */
+/** The first writes open connections and create query plans, and are not counted. */
 const warmUps = 5
 
 export async function timeWrites(fleet: Fleet, rounds: number): Promise<WriteTimes> {

@@ -1,6 +1,6 @@
-// A program that does only what no apply of an unchanged file can avoid: it starts, parses the file, reads
-// the rows, and compares them with the values that the file gives. It validates nothing, fills in no
-// defaults and knows no lines. It prints how many entities are equal.
+// The lower bound for applying an unchanged file. This program does only the unavoidable work: it starts,
+// parses the file, reads the rows, and compares them with the values that the file gives. It validates
+// nothing, fills in no defaults and tracks no line numbers. It prints how many entities are equal.
 // Usage: floor.ts <file> <URL of Postgres>
 import { readFileSync } from 'node:fs'
 import pg from 'pg'
@@ -38,7 +38,7 @@ async function countEqual(path: string, connectionString: string): Promise<numbe
   return equal
 }
 
-/** All scalars stay texts. */
+/** All scalars remain strings. */
 function plainValue(node: SyntaxNode | undefined): unknown {
   if (node?.kind === 'list') return node.items.map(plainValue)
   if (node?.kind !== 'map') return node?.kind === 'scalar' ? node.text : undefined

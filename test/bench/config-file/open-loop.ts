@@ -1,7 +1,7 @@
-// Asks at a fixed rate, whatever the answers take: each request has a moment at which it is due, and its time
-// counts from then, not from when a connection was free for it. So a server that stands still is charged for
-// all whom it kept waiting. A process of its own, `node open-loop.ts <plan as JSON>`, since the benchmark
-// stands still while it reads a large report.
+// An open-loop load generator, which sends requests at a fixed rate however long the responses take. Each
+// request's latency counts from its scheduled time, not from when a connection became free. So a stalled
+// server is charged for every request that it delayed. It runs as a separate process, `node open-loop.ts
+// <plan as JSON>`, since the benchmark blocks while it reads a large report.
 import { connect, type Socket } from 'node:net'
 import { systemClock } from '../../../src/base/clock.ts'
 import { gapMs, napMs } from '../everyday/pace.ts'
@@ -9,30 +9,30 @@ import { gapMs, napMs } from '../everyday/pace.ts'
 export interface OpenLoopPlan {
   readonly port: number
   readonly path: string
-  /** By name. */
+  /** Request headers, by name. */
   readonly headers: Readonly<Record<string, string>>
   readonly requestsPerS: number
   readonly seconds: number
-  /** Connections that are kept; a request that finds none free waits for one. */
+  /** The number of keep-alive connections. A request waits if none is free. */
   readonly connections: number
 }
 
-/** In the order in which they were due. */
+/** The arrays list the requests in the order of their scheduled times. */
 export interface OpenLoopResult {
   /** On the clock of systemClock.monotonic(), which processes of one machine share. */
   readonly dueMs: readonly number[]
-  /** From then until the whole answer had come. */
+  /** From the scheduled time until the response was complete. */
   readonly tookMs: readonly number[]
 }
 
-/** A server that answers nothing for that long has a fault. */
+/** A server that sends no response for this long is broken. */
 const patienceMs = 30_000
 
 class OpenLoop {
   readonly #request: string
   readonly #plan: OpenLoopPlan
   readonly #free: Connection[] = []
-  /** Those due that wait for a connection, by their number. */
+  /** The numbers of the requests that are due and wait for a connection. */
   readonly #waiting: number[] = []
   readonly #dueMs: number[] = []
   readonly #tookMs: number[] = []
@@ -63,19 +63,22 @@ class OpenLoop {
       if (nowMs > this.#endMs + patienceMs) throw new Error(`${open} requests were not answered`)
       const leftMs = nextMs - systemClock.monotonic()
       if (leftMs > napMs) Atomics.wait(this.#nap, 0, 0, open === 0 ? leftMs - napMs : napMs)
-      await turn()
+      await yieldToEventLoop()
       nowMs = systemClock.monotonic()
     }
     for (const connection of opened) connection.close()
     return { dueMs: this.#dueMs, tookMs: this.#tookMs }
   }
 
-  /** Ends before the time of the plan. */
+  /** Stops the load before the planned duration is over. */
   stop(): void {
     this.#endMs = systemClock.monotonic()
   }
 
-  /** Those that are due, as far as there are connections; the one that has been free the longest first. */
+  /**
+   * Sends the due requests while connections are free. The connection that has been idle the longest is used
+   * first.
+   */
   #send(): void {
     const count = Math.min(this.#waiting.length, this.#free.length)
     const connections = this.#free.splice(0, count)
@@ -90,23 +93,23 @@ class OpenLoop {
   }
 }
 
-/** Lets sockets say what has come. */
-function turn(): Promise<void> {
+/** Yields to the event loop, so that sockets can deliver received data. */
+function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
 const headEnd = '\r\n\r\n'
 
 /**
- * One connection with one request at a time. Understands answers with 200 and a Content-Length, and throws at
- * others.
+ * One connection with one request at a time. Accepts responses with 200 and a Content-Length, and throws for
+ * any other.
  */
 class Connection {
   readonly opened: Promise<void>
   readonly #socket: Socket
   #number = -1
   #head = ''
-  /** Of the body; undefined as long as the head is not complete. */
+  /** The remaining bytes of the body. Undefined until the response head is complete. */
   #missing: number | undefined
 
   constructor(port: number, settle: (number: number, connection: Connection) => void) {
@@ -133,7 +136,7 @@ class Connection {
     throw new Error('the server closed a connection')
   }
 
-  /** True when the answer is complete. */
+  /** True when the response is complete. */
   #take(bytes: Buffer, length: number): boolean {
     let body = length
     if (this.#missing === undefined) {
@@ -164,7 +167,7 @@ if (import.meta.main) {
   )
 }
 
-/** Microseconds do. */
+/** Rounds to microseconds, which are precise enough. */
 function rounded(ms: number): number {
   return Math.round(ms * 1000) / 1000
 }

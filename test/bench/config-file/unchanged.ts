@@ -1,4 +1,5 @@
-// Applies a file that changes nothing to nodes of several checkouts in turns, beside the floor of that work.
+// Applies a file that changes nothing to nodes of several checkouts in turn, and compares them with the lower
+// bound (floor.ts).
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -26,7 +27,7 @@ export interface Comparison {
 interface Stage extends Comparison {
   readonly server: TestServer
   readonly dir: string
-  /** The file that has `text`. */
+  /** The path of the file that contains `text`. */
   readonly path: string
   readonly releases: AsyncDisposableStack
 }
@@ -119,7 +120,7 @@ async function run(stage: Stage, args: readonly string[]): Promise<string> {
   return (await promisify(execFile)(process.execPath, args, options)).stdout
 }
 
-/** The system adds the time of the process that reads the file only after its end. */
+/** The OS adds the CPU time of the child process that reads the file only after that process has exited. */
 async function cpuSecondsOf({ pid }: NodeProcess): Promise<number> {
   await until(async () => !(await hasChild(pid)))
   return ((await usageOf(pid)).cpuMs + (await childrenCpuMs(pid))) / 1000

@@ -1,4 +1,4 @@
-// Troop or Kong with a Postgres of its own, a guarded route, and many callers.
+// Troop or Kong with a Postgres of its own, a route with authentication, and many callers.
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -36,7 +36,7 @@ export interface Gateway {
 
 const withoutCopy = { cluster: { start_without_postgres: 'never' } }
 
-/** A node that uses less than a tenth of a core for this long has finished its start. */
+/** A node that uses less than a tenth of a core for this long has finished starting. */
 const idleMs = 300
 /** Work that goes on for longer, such as a slow check in the background, is part of the measurement. */
 const idleWaitMsMax = 60_000
@@ -89,7 +89,7 @@ export async function startKongGateway(
   const kong = { program, postgres: postgres.address }
   await migrateKong(kong)
   {
-    // A running Kong applies changes some seconds later, so another node makes them.
+    // A running Kong applies changes some seconds later, so another node writes them.
     await using configuring = new AsyncDisposableStack()
     await addRoute(await startKong(kong, configuring), setup)
   }

@@ -13,7 +13,7 @@ export interface Load {
   readonly atOnce: number
 }
 
-/** Of one request, in microseconds. */
+/** The CPU time of one request, in microseconds. */
 export interface Cost {
   readonly nodeUs: number
   readonly postgresUs: number
@@ -37,7 +37,7 @@ export function warmUp(load: Load, requests: number): Promise<void> {
   return withClient(load, (client) => client.repeat(requests))
 }
 
-/** The CPU time spans all turns, so it includes the garbage collections between them. */
+/** The CPU time spans all measurement slices, so it includes the garbage collections between them. */
 export async function measureInTurns(
   loads: readonly Load[],
   rounds: number,

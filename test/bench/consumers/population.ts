@@ -20,7 +20,7 @@ export const allowedGroup = 'customers'
 
 const consumer = idIn('consumers')
 
-/** `secretOf` returns the same text. */
+/** `secretOf` returns the same string. */
 const secret = 'md5(i::text)'
 const secretOf = (caller: number) => hash('md5', String(caller))
 
@@ -75,7 +75,7 @@ export async function addCallers(
   for (const [name, own] of Object.entries(tables)) {
     const columns = { id: idIn(name), ...own }
     const table = `gateway_${name}`
-    if (schema === 'kong') await pool.query(insertNumbered(name, inKong(columns), count))
+    if (schema === 'kong') await pool.query(insertNumbered(name, toKongColumns(columns), count))
     else await insertWithoutEvents(pool, table, () => pool.query(insertNumbered(table, columns, count)))
   }
   // Postgres would otherwise do both during the measurement.
@@ -83,7 +83,7 @@ export async function addCallers(
   await pool.query('checkpoint')
 }
 
-function inKong({ consumer, credential, ...others }: Columns): Columns {
+function toKongColumns({ consumer, credential, ...others }: Columns): Columns {
   return {
     ...others,
     ...(consumer && { consumer_id: consumer }),

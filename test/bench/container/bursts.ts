@@ -1,4 +1,4 @@
-// Whether a node gives back the memory of closed WebSockets and of a large apply.
+// Measures whether a node releases the memory of closed WebSockets and of a large apply.
 import { systemClock } from '../../../src/base/clock.ts'
 import { markdownTable } from '../../support/measure.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
@@ -19,7 +19,7 @@ const chat = trafficOf('websocket')
 /** A leak would leave more after each round. */
 const rounds = 3
 
-/** Opened at once. More would overflow the queue of the listener. */
+/** The number of WebSockets that are opened at once. More would overflow the listen backlog. */
 const step = 300
 
 export async function measureBursts(

@@ -1,4 +1,4 @@
-// The memory of the embedded Postgres beside a node that has no database of its own.
+// The memory of the embedded Postgres for a node without an external database.
 import { chmod, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../../../src/base/clock.ts'

@@ -1,4 +1,4 @@
-// The image's command in 256 MB, with its default settings, under every kind of load at once.
+// Runs the container image's command in 256 MB, with its default settings, under every kind of load at once.
 import { Agent, createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -29,10 +29,10 @@ const traffics = Object.keys(atOnce)
 /** Together, these responses are six times as large as the limit. */
 const cached = { count: 15_000, body: Buffer.alloc(100_000, 'x') }
 
-/** The variables of the Dockerfile that bear on memory. */
+/** The variables of the Dockerfile that affect memory. */
 const imageEnv = { TROOP_KONG_ENV: 'true', TROOP_WORKERS_WITHOUT_CPU_LIMIT: '4', KONG_NGINX_DAEMON: 'off' }
 
-/** @throws {Error} at the first request that fails, as all do once the node is killed */
+/** @throws {Error} at the first request that fails, as all requests do once the node is killed */
 export async function endure(stage: SplitStage, bundle: string, durationMs: number): Promise<string> {
   await using releases = new AsyncDisposableStack()
   const node = await startAsImage(stage, bundle, releases)

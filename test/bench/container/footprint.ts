@@ -16,9 +16,9 @@ export interface Gateway extends Pick<NodeProcess, 'proxy' | 'tlsPort'> {
 }
 
 export interface FootprintPlan {
-  /** Long enough for a node to give memory back. */
+  /** Long enough for a node to release memory. */
   readonly restMs: number
-  /** Of each kind of traffic. */
+  /** The number of requests for each kind of traffic. */
   readonly requests: number
 }
 

@@ -1,4 +1,4 @@
-// A gateway as a container has it: with files of its own, and perhaps with a limit on its memory.
+// Installs a gateway as in a container: with its own copy of the files, and optionally with a memory limit.
 import { copyFile, cp, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { bundleProgram } from '../../support/node/bundle.ts'

@@ -17,7 +17,7 @@ const refused = `HTTP/1.1 400 Not the expected body\r\ncontent-length: 0\r\nconn
 class BodyConnection {
   readonly #socket: Socket
   readonly #heads = new HeadReader()
-  /** Undefined while a head is due. */
+  /** Undefined while a request head is expected. */
   #body: ExpectedBytes | undefined
   /** Set once the connection is a WebSocket. */
   #reply: Buffer | undefined

@@ -1,14 +1,14 @@
-// Says in words whether the load has kept the proxies busy. A proxy that waits pays for waking up, and does
-// less in each system call.
+// Writes a note on whether the load kept the proxies busy. A partly idle proxy pays for waking up, and does
+// less work in each system call.
 
 export interface BusyShare {
   readonly traffic: string
   readonly proxy: string
-  /** CPU time as a whole percentage of the time of the turns. */
+  /** CPU time as an integer percentage of the measured wall time. */
   readonly percent: number
 }
 
-/** No proxy reaches 100, since each turn begins and ends with few requests. */
+/** No proxy reaches 100, since each measurement slice begins and ends with few requests. */
 const fullPercent = 90
 
 /** @param base  the proxy to which the multiples refer */

@@ -1,5 +1,5 @@
 // The callers of the traffic with jwt. Each has a consumer, a credential and a token of its own. All share
-// one key pair, since making 10,000 would take a quarter of an hour.
+// one key pair, since generating 10,000 would take a quarter of an hour.
 import { createPrivateKey, createPublicKey, hash, sign } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -8,7 +8,7 @@ import { systemRandom } from '../../../src/base/random.ts'
 import { rsaCertificateKey } from '../../support/network/certificate.ts'
 import { root } from '../../support/sources.ts'
 
-/** A name is that of the consumer, the key of its credential, and the claim `iss`. */
+/** Each name serves as the consumer's username, the credential's key, and the claim `iss`. */
 export const callers = Array.from({ length: 10_000 }, (_, i) => `caller-${i}`)
 
 export const publicKey = createPublicKey(rsaCertificateKey).export({ type: 'spki', format: 'pem' }) as string

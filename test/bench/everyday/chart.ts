@@ -9,7 +9,10 @@ interface Group {
   readonly bars: readonly { readonly name: string; readonly multiple: number }[]
 }
 
-/** Troop alone has a colour. Each bar has its name beside it, so that none has to be told by its shade. */
+/**
+ * Troop alone has a colour. Each bar has its name beside it, so that no bar has to be identified by its
+ * shade.
+ */
 const colours = { own: '#0969da', other: '#8c959f', text: '#1f2328', line: '#d0d7de' }
 const shown = [ownName, peers.kong.name, peers.haproxy.name, peers.traefik.name, peers.caddy.name]
 
@@ -34,7 +37,7 @@ export function chartOf(comparisons: readonly Comparison[]): string {
   const baseX = Math.round(barsLeft + unit)
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" role="img" aria-labelledby="title desc" font-family="system-ui, sans-serif" font-size="12" fill="${colours.text}">
 <title id="title">${title}</title>
-<desc id="desc">${[...groups.map(sentenceOf), note].join(' ').trim()}</desc>
+<desc id="desc">${[...groups.map(altTextOf), note].join(' ').trim()}</desc>
 <rect width="${width}" height="${height}" rx="6" fill="#fff"/>
 <text x="${margin}" y="26" font-size="14" font-weight="bold">${title}</text>
 <text x="${baseX}" y="${top - 7}" text-anchor="middle">${base} = 1</text>
@@ -59,11 +62,11 @@ function heightOf({ bars }: Group): number {
   return bars.length * barStep + groupGap
 }
 
-function sentenceOf({ label, bars }: Group): string {
+function altTextOf({ label, bars }: Group): string {
   return `${label}: ${bars.map(({ name, multiple }) => `${name} ${multiple.toFixed(1)}`).join(', ')}.`
 }
 
-/** A figure stands beyond the line of the base at least, which would cross it otherwise. */
+/** Each number is placed to the right of the baseline marker, which would otherwise cross it. */
 function drawGroup({ label, bars }: Group, y: number, unit: number): string {
   const drawn = bars.map(({ name, multiple }, i) => {
     const isOwn = name === ownName

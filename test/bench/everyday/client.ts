@@ -1,4 +1,4 @@
-// The load on one proxy: as much as it takes, or a fixed rate. Every response is checked.
+// The load on one proxy: as much as the proxy can handle, or a fixed rate. Every response is checked.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { systemClock } from '../../../src/base/clock.ts'
 import { shuffledTokens } from './callers.ts'
@@ -45,7 +45,7 @@ export class Client {
     return this.#slots.length
   }
 
-  /** Asks without a pause, and resolves with the number of responses. */
+  /** Sends requests without a pause, and resolves with the number of responses. */
   async saturate(durationMs: number): Promise<number> {
     const endMs = systemClock.monotonic() + durationMs
     let responses = 0
@@ -69,8 +69,8 @@ export class Client {
   }
 
   /**
-   * Asks at random moments, and resolves with the milliseconds from each of them until the response was
-   * complete.
+   * Sends requests at random moments, and resolves with the milliseconds from each of them until the response
+   * was complete.
    */
   async pace(requestsPerS: number, durationMs: number): Promise<number[]> {
     const free = [...this.#slots]

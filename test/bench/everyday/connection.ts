@@ -22,7 +22,7 @@ export class UnexpectedResponse extends Error {
   }
 }
 
-/** Left to themselves, the proxies choose ciphers and key exchanges whose costs differ. */
+/** By default, the proxies choose ciphers and key exchanges whose costs differ. */
 const secureContext = createSecureContext({
   minVersion: 'TLSv1.3',
   ciphers: 'TLS_AES_128_GCM_SHA256',
@@ -31,7 +31,10 @@ const secureContext = createSecureContext({
 
 export const tlsOptions = { secureContext, servername: 'localhost', rejectUnauthorized: false }
 
-/** All sockets read into this buffer. A new one for each read would make the load dearer than nginx. */
+/**
+ * All sockets read into this buffer. A new one for each read would make the load generator cost more than
+ * nginx.
+ */
 const buffer = Buffer.allocUnsafeSlow(64 * 1024)
 
 /**

@@ -12,7 +12,7 @@ import type { SplitStage } from './stage.ts'
 import { exchangeOf, origin, type Traffic } from './traffic.ts'
 import { type NodeOptions, portOf, startTroop } from './troop.ts'
 
-export interface Field {
+export interface Lineup {
   readonly peers: readonly InstalledPeer[]
   readonly nodes: readonly Entrant[]
 }
@@ -28,7 +28,7 @@ export interface Contender {
   readonly name: string
   readonly pid: number
   readonly client: Client
-  /** The share of a node's warm-up that it gets. */
+  /** The share of a node's warm-up that this proxy gets. */
   readonly warmUpShare: number
 }
 
@@ -41,7 +41,7 @@ const routesReadMs = 1000
 
 export async function startContenders(
   stage: SplitStage,
-  field: Field,
+  field: Lineup,
   traffic: Traffic,
   releases: AsyncDisposableStack,
 ): Promise<Contender[]> {
@@ -79,7 +79,7 @@ async function startNodes(
     const node = await startTroop(stage, { ...options, traffics: [traffic], through }, releases)
     return { name, warmUpShare: 1, pid: node.pid, port: portOf(node, traffic) }
   })
-  // If one start fails, the others must still register their releases.
+  // If one start fails, the others must still register their cleanup functions.
   await Promise.allSettled(starts)
   return Promise.all(starts)
 }
@@ -88,7 +88,7 @@ export function nameOf(checkout: string): string {
   return checkout === root ? ownName : `${ownName} in ${basename(checkout)}`
 }
 
-/** The load does not decode headers and trailers of HTTP/2, so a complete client looks at them once. */
+/** The load does not decode headers and trailers of HTTP/2, so a complete client checks them once. */
 async function checkWork(name: string, port: number, traffic: Traffic): Promise<void> {
   if (traffic.protocol === 'grpc' && (await fieldsOf(port, traffic))['grpc-status'] !== '0')
     throw new Error(`${name} does not pass on the status of a gRPC call`)

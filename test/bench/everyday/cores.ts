@@ -1,4 +1,5 @@
-// Which core does what: the proxies have one for themselves, so that whatever else runs takes none of theirs.
+// Assigns processes to CPU cores. The proxies get a dedicated core, so that other processes take none of
+// their CPU time.
 import { execFile } from 'node:child_process'
 import { availableParallelism, loadavg } from 'node:os'
 import { promisify } from 'node:util'
@@ -8,7 +9,7 @@ const cores = { proxy: 1, others: 0, any: `0-${availableParallelism() - 1}` }
 
 export class Cores {
   readonly #isSplit: boolean
-  /** The machine, as a benchmark says it before its table. */
+  /** Describes the machine, for printing above a benchmark's table. */
   readonly machine = `${availableParallelism()} cores, load ${loadavg()[0]?.toFixed(1)} before it began`
 
   /** A toy run pins nothing, since it shares the cores and its process with other tests. */
@@ -16,12 +17,12 @@ export class Cores {
     this.#isSplit = !toy && availableParallelism() > 1 && findProgram('taskset') !== undefined
   }
 
-  /** Words before a command that is to run on this core. */
+  /** The command prefix that runs a command on this core. */
   commandFor(what: keyof typeof cores): readonly string[] {
     return this.#isSplit ? ['taskset', '-c', String(cores[what])] : []
   }
 
-  /** All threads of a process. */
+  /** Pins all threads of a process. */
   async pin(pid: number, what: keyof typeof cores): Promise<void> {
     if (this.#isSplit) await promisify(execFile)('taskset', ['-acp', String(cores[what]), String(pid)])
   }

@@ -1,8 +1,8 @@
-// What a request costs each proxy, and how long its slowest requests take. The proxies take short turns on
-// one core, so that a slow moment of the machine hits all of them.
+// Measures what a request costs each proxy, and how long its slowest requests take. The proxies run in short
+// alternating time slices ("turns") on one core, so that a slow moment of the machine hits all of them.
 import { systemClock } from '../../../src/base/clock.ts'
 import { standardError } from '../../support/measure.ts'
-import { type Contender, type Field, startContenders } from './contenders.ts'
+import { type Contender, type Lineup, startContenders } from './contenders.ts'
 import type { SplitStage } from './stage.ts'
 import type { Traffic } from './traffic.ts'
 import { cpuUsOf, rateOf, sumOf, takeTurn, type Work } from './turns.ts'
@@ -10,11 +10,14 @@ import { cpuUsOf, rateOf, sumOf, takeTurn, type Work } from './turns.ts'
 export interface Plan {
   /** Two starts of one program differ by several percent, so several starts share the rounds. */
   readonly starts: number
-  /** A node collects the garbage of its start once, in a quiet time. In a turn, that would weigh a tenth. */
+  /**
+   * A node collects its startup garbage once, when it is idle. Within a turn, that would add a tenth to the
+   * cost.
+   */
   readonly restMs: number
-  /** Requests that a node gets first. By then V8 has compiled the path of a request. */
+  /** The number of warm-up requests for a node. By then V8 has compiled the path of a request. */
   readonly warmUps: number
-  /** For each start. */
+  /** The number for each start of the proxies. */
   readonly batches: number
   /** For all proxies together, so that a batch takes about the same time however many take part. */
   readonly turnsPerBatch: number
@@ -24,7 +27,7 @@ export interface Plan {
 
 export interface Comparison {
   readonly traffic: Traffic
-  /** The multiples refer to the first one. The last one is of this checkout. */
+  /** The first result is the baseline for ratios. The last result belongs to this checkout. */
   readonly results: readonly Result[]
   /** The fixed rate, if the traffic has been sent at one. */
   readonly pacedPerS: number | undefined
@@ -42,8 +45,8 @@ interface Entry extends Contender {
 }
 
 /**
- * In one piece, the warm-up of a node on a busy machine would outlast the idle connections of the other
- * proxies.
+ * If it were not split up, the warm-up of a node on a busy machine would outlast the idle connections of the
+ * other proxies.
  */
 const warmUpRounds = 10
 const turnMs = 50
@@ -51,7 +54,7 @@ const pacedTurnMs = 250
 
 export async function compareCosts(
   stage: SplitStage,
-  field: Field,
+  field: Lineup,
   traffic: Traffic,
   plan: Plan,
 ): Promise<Comparison> {
@@ -96,7 +99,7 @@ async function measureCosts(entries: readonly Entry[], plan: Plan): Promise<void
   }
 }
 
-/** Beyond the peak of a proxy, the times would tell only how long a turn is. */
+/** Above a proxy's peak rate, the latencies would only reflect the length of a turn. */
 async function measureTimes(
   entries: readonly Entry[],
   requestsPerS: number,

@@ -8,7 +8,7 @@ import type { DatastoreAddress } from '../../support/node/node-process.ts'
 
 export interface EmptyPostgres {
   readonly address: DatastoreAddress
-  /** Of the postmaster. */
+  /** The process id of the postmaster. */
   readonly pid: number
   readonly pool: pg.Pool
 }

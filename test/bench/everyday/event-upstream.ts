@@ -3,7 +3,7 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { HeadReader, headEnd } from './head-reader.ts'
 
-/** This request header tells the streams apart. ai-proxy would remove an unknown one. */
+/** This request header identifies each stream. ai-proxy would remove an unknown one. */
 export const streamHeader = 'user-agent'
 
 const head = [

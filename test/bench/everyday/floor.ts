@@ -1,5 +1,5 @@
-// The least that a proxy in Node must do for traffic over HTTP/1.1, with the plain means of Node:
-// `node floor.ts <traffic> <port> <upstream port>`. It has no routes, time limits or error
+// A lower bound: the least that a proxy in Node must do for traffic over HTTP/1.1, with Node's built-in
+// modules: `node floor.ts <traffic> <port> <upstream port>`. It has no routes, time limits or error
 // handling, adds no X-Forwarded headers, and relies on how the load and the upstreams write their messages.
 import { createPublicKey, verify } from 'node:crypto'
 import { connect, createServer, type Server, type Socket } from 'node:net'

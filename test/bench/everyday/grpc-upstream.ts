@@ -37,7 +37,7 @@ class GrpcConnection {
   #prefaceLeft = prefaceBytes
   #rest: Buffer = Buffer.alloc(0)
   #response = literalResponse
-  /** False if the proxy keeps no table of HPACK, like nginx. */
+  /** False if the proxy keeps no HPACK table, like nginx. */
   #hasTable = true
   /** A response always fits into the window of its stream, so only that of the connection counts. */
   #sendWindow = initialWindowBytes

@@ -5,7 +5,7 @@ const headEndBytes = Buffer.from(headEnd)
 export class HeadReader {
   #start: Buffer | undefined
 
-  /** Returns undefined until the head is complete. `rest` is what has come of the body. */
+  /** Returns undefined until the head is complete. `rest` is the part of the body that has arrived. */
   take(chunk: Buffer): { readonly head: string; readonly rest: Buffer } | undefined {
     const bytes = this.#start === undefined ? chunk : Buffer.concat([this.#start, chunk])
     const length = bytes.indexOf(headEndBytes)

@@ -12,7 +12,7 @@ const writeBytesMax = 64 * 1024
 export class Http1Connection implements Connection {
   readonly #socket: Socket
   readonly #exchange: Exchange
-  /** The head of the request, without its end. */
+  /** The head of the request, without the final empty line. */
   readonly #head: string
   readonly #heads = new HeadReader()
   readonly #body: ExpectedBytes
@@ -34,7 +34,7 @@ export class Http1Connection implements Connection {
     socket.on('close', () => this.#response?.reject(new Error('the proxy closed a connection')))
   }
 
-  /** Makes the connection a WebSocket. */
+  /** Upgrades the connection to a WebSocket. */
   async upgrade(): Promise<void> {
     this.omitHeads()
     this.#state = 'upgrade'

@@ -68,7 +68,7 @@ export class Http2Connection implements Connection {
     this.#socket.destroy()
   }
 
-  /** The frames of one turn of the event loop leave in one write. */
+  /** The frames of one event loop iteration leave in one write. */
   #send(bytes: Buffer): void {
     if (this.#unsent.push(bytes) > 1) return
     setImmediate(() => this.#socket.write(Buffer.concat(this.#unsent.splice(0))))
@@ -124,7 +124,7 @@ export class Http2Connection implements Connection {
 }
 
 /**
- * As in a browser, the first request puts all fields but the path into the table of HPACK, and later ones
+ * As in a browser, the first request puts all fields but the path into the HPACK table, and later ones
  * refer to it.
  */
 function headerBlocks({ method, target, headers }: Exchange): [first: Buffer, later: Buffer] {

@@ -1,4 +1,4 @@
-// The numbers that the load and the gRPC upstream need for their frames.
+// The HTTP/2 constants that the load generator and the gRPC upstream need for their frames.
 
 export const ack = 1
 /** The receive window of a connection is opened by this much whenever less than half of it is left. */

@@ -18,13 +18,13 @@ import type { AdminApi } from './troop.ts'
 export interface KongSetup {
   readonly program: string
   readonly postgres: DatastoreAddress
-  /** By their names in kong.conf. */
+  /** Settings, by their names in kong.conf. */
   readonly settings?: Readonly<Record<string, string | number>>
 }
 
 /** The members mean the same as in `NodeProcess`. */
 export interface KongNode extends AdminApi {
-  /** Of the worker, since nginx's master process only waits. */
+  /** The process id of the worker, since nginx's master process only waits. */
   readonly pid: number
   readonly master: number
   readonly proxy: string

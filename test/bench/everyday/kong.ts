@@ -8,7 +8,7 @@ import { addRoute } from './troop.ts'
 interface KongPeer extends Omit<KongSetup, 'postgres'> {
   readonly traffics: readonly Traffic[]
   upstreamPortOf(traffic: Traffic): number
-  /** Takes the log. */
+  /** The directory for the log. */
   readonly dir: string
 }
 
@@ -21,7 +21,9 @@ export async function startKongPeer(peer: KongPeer, releases: AsyncDisposableSta
   return startKong(setup, releases)
 }
 
-/** Uses a node of its own, since a running Kong applies changes some seconds later and does not say when. */
+/**
+ * Uses a node of its own, since a running Kong applies changes some seconds later and does not report when.
+ */
 async function configure(setup: KongPeer & KongSetup): Promise<void> {
   const { traffics, upstreamPortOf, dir } = setup
   await using releases = new AsyncDisposableStack()

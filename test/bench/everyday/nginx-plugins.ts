@@ -1,5 +1,5 @@
 // The headers and the log record of a gateway with the five plugins, as configuration of nginx. Values that
-// nginx lacks are constants of the usual length.
+// nginx lacks are constants of the typical length.
 import { exchangeOf, origin, trafficOf } from './traffic.ts'
 
 const id = '3f2b8c1e-7a4d-4e9b-b6c5-0d1e2f3a4b5c'

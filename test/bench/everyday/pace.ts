@@ -1,4 +1,4 @@
-// The timing of a load that asks at a fixed rate.
+// The timing of a load that sends requests at a fixed rate.
 import { systemRandom } from '../../../src/base/random.ts'
 
 /**

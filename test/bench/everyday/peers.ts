@@ -11,7 +11,7 @@ import { Nginx } from '../../support/programs/nginx.ts'
 import { callers, publicKey } from './callers.ts'
 import { startKongPeer } from './kong.ts'
 import { addedHeaders, logFormat } from './nginx-plugins.ts'
-import { type CertificateFiles, end, startProgram } from './programs.ts'
+import { type CertificateFiles, startProgram, stopProgram } from './programs.ts'
 import { type Stage, temporaryDirectory } from './stage.ts'
 import { apiKey, hasTls, isLarge, isMultiplexed, origin, type Traffic } from './traffic.ts'
 import { portOf } from './troop.ts'
@@ -34,7 +34,9 @@ interface PeerKind {
   readonly name: string
   /** Default: the peer's key. */
   readonly program?: string
-  /** The share of a node's warm-up that it gets. Programs that are compiled ahead of time need little. */
+  /**
+   * The share of a node's warm-up that this peer gets. Programs that are compiled ahead of time need little.
+   */
   readonly warmUpShare: number
   takes(traffic: Traffic): boolean
   start(setup: PeerSetup): Promise<Listening>
@@ -64,7 +66,7 @@ export const peers: Readonly<Record<Peer, PeerKind>> = {
   haproxy: { name: 'HAProxy', takes: hasNoBudget, warmUpShare: 0.02, start: haproxy },
   traefik: { name: 'Traefik', takes: isOnlyHttp, warmUpShare: 0.02, start: traefik },
   caddy: { name: 'Caddy', takes: isOnlyHttp, warmUpShare: 0.02, start: caddy },
-  // node:http2 alone costs more than a whole request through Troop, so it is no floor.
+  // node:http2 alone costs more than a whole request through Troop, so it is not a lower bound.
   node: {
     name: 'bare Node',
     takes: (traffic) => !isMultiplexed(traffic) && hasNoBudget(traffic),
@@ -311,6 +313,6 @@ async function floor(setup: PeerSetup): Promise<Listening> {
 async function run({ program, dir, releases }: PeerSetup, args: string[], port: number): Promise<Listening> {
   const env = { GOMAXPROCS: '1', XDG_CONFIG_HOME: dir, XDG_DATA_HOME: dir }
   const child = await startProgram(program, args, port, env)
-  releases.defer(() => end(child))
+  releases.defer(() => stopProgram(child))
   return { pid: child.pid as number, port }
 }

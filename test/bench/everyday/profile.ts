@@ -10,7 +10,7 @@ import { portOf, startTroop } from './troop.ts'
 export interface ProfileOptions {
   readonly traffic: Traffic
   readonly path: string
-  /** Requests before the profile. */
+  /** The number of warm-up requests before profiling begins. */
   readonly warmUps: number
   readonly requests: number
 }

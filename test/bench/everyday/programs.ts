@@ -1,4 +1,4 @@
-// Starts and ends the peers and upstreams of a benchmark, and writes the certificate that they use.
+// Starts and stops the peers and upstreams of a benchmark, and writes the certificate that they use.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
@@ -11,7 +11,7 @@ import { until } from '../../support/wait.ts'
 export interface CertificateFiles {
   readonly certificate: string
   readonly key: string
-  /** Both, one after the other. */
+  /** The certificate and its key in one file. */
   readonly both: string
 }
 
@@ -27,7 +27,7 @@ export async function writeCertificate(dir: string): Promise<CertificateFiles> {
   return { certificate: chain, key, both }
 }
 
-/** Resolves once it listens on the port. */
+/** Resolves once the program listens on the port. */
 export async function startProgram(
   program: string,
   args: readonly string[],
@@ -53,7 +53,7 @@ export async function startProgram(
   return child
 }
 
-export async function end(child: ChildProcess): Promise<void> {
+export async function stopProgram(child: ChildProcess): Promise<void> {
   child.kill('SIGKILL')
   if (child.exitCode === null && child.signalCode === null) await once(child, 'exit')
 }

@@ -1,4 +1,5 @@
-// What all proxies of a run share: the cores, the certificate and the servers behind them.
+// The environment ("stage") that all proxies of a run share: the cores, the certificate and the servers
+// behind them.
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import type { AddressInfo } from 'node:net'
@@ -8,7 +9,7 @@ import { freePort } from '../../support/network/free-port.ts'
 import { Nginx, type NginxLocation } from '../../support/programs/nginx.ts'
 import type { Cores } from './cores.ts'
 import { createEventUpstream } from './event-upstream.ts'
-import { type CertificateFiles, end, startProgram, writeCertificate } from './programs.ts'
+import { type CertificateFiles, startProgram, stopProgram, writeCertificate } from './programs.ts'
 import { browsing, exchangeOf, type Traffic, trafficOf } from './traffic.ts'
 
 export interface Stage {
@@ -21,21 +22,21 @@ export interface SplitStage extends Stage {
 }
 
 /**
- * Leaves one core to the proxies: this process, which makes the load, moves to another one, and the upstreams
- * inherit that.
+ * Leaves one core to the proxies: this process, which generates the load, moves to another one, and the
+ * upstreams inherit that.
  */
-export async function setSplitStage(
+export async function setUpSplitStage(
   nginx: string,
   cores: Cores,
   releases: AsyncDisposableStack,
 ): Promise<SplitStage> {
   await cores.pin(process.pid, 'others')
-  return { ...(await setStage(nginx, releases)), cores }
+  return { ...(await setUpStage(nginx, releases)), cores }
 }
 
-export async function setStage(nginx: string, releases: AsyncDisposableStack): Promise<Stage> {
+export async function setUpStage(nginx: string, releases: AsyncDisposableStack): Promise<Stage> {
   const files = await writeCertificate(await temporaryDirectory(releases))
-  const json = await Nginx.start(nginx, answering)
+  const json = await Nginx.start(nginx, upstreamConfig)
   releases.defer(() => json.stop())
   await writeFile(join(json.place.files, 'download'), exchangeOf(trafficOf('download')).responseBody)
   const grpcPort = await startUpstream('grpc-upstream.ts', releases)
@@ -56,7 +57,7 @@ export async function setStage(nginx: string, releases: AsyncDisposableStack): P
 async function startUpstream(script: string, releases: AsyncDisposableStack): Promise<number> {
   const port = await freePort()
   const child = await startProgram(process.execPath, [join(import.meta.dirname, script), String(port)], port)
-  releases.defer(() => end(child))
+  releases.defer(() => stopProgram(child))
   return port
 }
 
@@ -66,7 +67,7 @@ export async function temporaryDirectory(releases: AsyncDisposableStack): Promis
   return dir
 }
 
-function answering({ port, files }: NginxLocation): string {
+function upstreamConfig({ port, files }: NginxLocation): string {
   return `keepalive_requests 1000000000;
     server {
       listen 127.0.0.1:${port};

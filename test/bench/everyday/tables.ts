@@ -67,7 +67,7 @@ function costTable(comparisons: readonly Comparison[], names: readonly string[])
     return [
       traffic.name,
       `**${multipleOf(own, base).value.toFixed(1)}**`,
-      whole(cpuUsOf(sumOf(own.batches))),
+      formatInteger(cpuUsOf(sumOf(own.batches))),
       ...others.map((name) => cell(name, (result) => multipleOf(result, base).value.toFixed(1))),
       ...gateways.map((name) => cell(name, againstOwn)),
     ]
@@ -106,7 +106,9 @@ function timeTable(comparisons: readonly Comparison[], names: readonly string[])
         ? 'overloaded'
         : [0.99, 0.999].map((q) => inMs(quantile(tookMs, q))).join(' / ')
     })
-    return [[traffic.name, whole(pacedPerS), whole(results.at(-1)?.tookMs.length ?? 0), ...cells]]
+    return [
+      [traffic.name, formatInteger(pacedPerS), formatInteger(results.at(-1)?.tookMs.length ?? 0), ...cells],
+    ]
   })
   if (rows.length === 0) return []
   return [
@@ -115,6 +117,6 @@ function timeTable(comparisons: readonly Comparison[], names: readonly string[])
   ]
 }
 
-function whole(value: number): string {
+function formatInteger(value: number): string {
   return Math.round(value).toLocaleString('en-US')
 }

@@ -3,7 +3,7 @@ import { createCipheriv } from 'node:crypto'
 import { memoize } from '../../../src/base/memoize.ts'
 
 export interface Traffic {
-  /** Names it for `--only`, and begins the path of its route. */
+  /** The name for `--only`, which is also the start of the route's path. */
   readonly id: string
   readonly name: string
   /** All but `http` have TLS, unless they are plain. */
@@ -15,7 +15,7 @@ export interface Traffic {
   readonly hasTokens?: true
   /** Responses stay open, and a burst of events counts as one request. */
   readonly hasEvents?: true
-  /** The events are a model's answer, which passes ai-proxy and ai-budget. */
+  /** The events are a model's completion, which passes ai-proxy and ai-budget. */
   readonly hasBudget?: true
   /** Each request has a connection of its own, with a full handshake. */
   readonly isClosing?: true
@@ -25,7 +25,10 @@ export interface Traffic {
   readonly requestBytes?: number
   /** The response has a body of this size in place of the JSON. */
   readonly responseBytes?: number
-  /** Requests at once. Default: 50. Fifty handshakes or large bodies would take longer than a turn. */
+  /**
+   * The number of concurrent requests. Default: 50. Fifty handshakes or large bodies would take longer than a
+   * measurement slice.
+   */
   readonly atOnce?: number
   /** In a warm-up, one request counts as this many. Default: 1. */
   readonly weight?: number
@@ -58,7 +61,7 @@ export const traffics: readonly Traffic[] = [
 const events = { hasEvents: true } as const
 const megabyte = { requestBytes: 1_000_000, atOnce: 8, weight: 100 } as const
 
-/** These run only if `--only` names them. */
+/** These run only if `--only` lists them. */
 const streamTraffics: readonly Traffic[] = [
   { id: 'events-plain', name: '20 events, plain', protocol: 'http', ...events },
   { id: 'events', name: '20 events', protocol: 'https', ...events },
@@ -107,7 +110,7 @@ export interface Exchange {
 export const apiKey = '0123456789abcdef0123456789abcdef'
 export const origin = 'https://shop.test'
 
-/** With Host they are eleven. */
+/** Together with Host, these are eleven headers. */
 const browserHeaders = {
   'user-agent':
     'Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36',
@@ -150,8 +153,8 @@ export const exchangeOf = memoize((traffic: Traffic): Exchange => {
   const { id, protocol, hasPlugins, isClosing, requestBytes, responseBytes } = traffic
   if (protocol === 'grpc') return calling
   const target = `/${id}${browsing.target}`
-  if (protocol === 'websocket') return chatting(target)
-  if (traffic.hasEvents) return traffic.hasBudget ? prompting(id) : listening(target)
+  if (protocol === 'websocket') return webSocketExchange(target)
+  if (traffic.hasEvents) return traffic.hasBudget ? chatCompletionExchange(id) : eventStreamExchange(target)
   const headers = {
     ...browserHeaders,
     ...(hasPlugins && { apikey: apiKey }),
@@ -171,7 +174,7 @@ export const exchangeOf = memoize((traffic: Traffic): Exchange => {
  * The bodies are the frames of a message of 100 bytes and of its echo (RFC 6455, 5.2). The client's frame has
  * a mask, which is zero here.
  */
-function chatting(target: string): Exchange {
+function webSocketExchange(target: string): Exchange {
   const [binaryFrame, masked] = [0x82, 0x80]
   const message = noise(100)
   const upgrade = {
@@ -190,14 +193,14 @@ function chatting(target: string): Exchange {
 }
 
 /** Each event has 50 bytes. */
-function listening(target: string): Exchange {
+function eventStreamExchange(target: string): Exchange {
   const headers = { accept: 'text/event-stream' }
   const responseBody = burstOf((i) => `{"price":"${String(i).padStart(30, '0')}"}`)
   return { method: 'GET', target, headers, body: undefined, responseBody }
 }
 
 /** The events have the format of OpenAI's chat completions, with one word each. */
-function prompting(id: string): Exchange {
+function chatCompletionExchange(id: string): Exchange {
   const prompt = { model: 'small', stream: true, messages: [{ role: 'user', content: 'Count on.' }] }
   const body = Buffer.from(JSON.stringify(prompt))
   const headers = { 'content-type': 'application/json', 'content-length': String(body.length) }

@@ -22,7 +22,7 @@ type LoggingNode = AdminApi & Pick<NodeProcess, 'dir'>
 
 /** Requests per year. No run reaches this limit. */
 const rateLimit = 1_000_000_000
-/** Tokens per month, likewise. */
+/** Tokens per month. No run reaches this limit either. */
 const tokenLimit = 1_000_000_000
 
 /** Starts a node on a database of its own. */
@@ -89,7 +89,7 @@ export function logOf(node: LoggingNode): string {
   return join(node.dir, 'requests.log')
 }
 
-/** The Admin API would take minutes for them. */
+/** The Admin API would take minutes to create the callers. */
 async function addCallers(database: TestDatabase): Promise<void> {
   await insertWithoutEvents(database, 'gateway_consumers', () =>
     database.query('insert into gateway_consumers (username) select unnest($1::text[])', [callers]),

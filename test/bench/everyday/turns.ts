@@ -1,4 +1,5 @@
-// The CPU time that a proxy takes for some requests.
+// Measures the CPU time that a proxy uses in one "turn": a short time slice in which only that proxy gets
+// requests.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { systemClock } from '../../../src/base/clock.ts'
 import { threadsCpuMs } from '../../support/usage.ts'
@@ -9,7 +10,7 @@ export interface Work {
   readonly requests: number
   readonly cpuMs: number
   readonly wallMs: number
-  /** The CPU time of this process, which makes the load. */
+  /** The CPU time of this process, which generates the load. */
   readonly loadCpuMs: number
 }
 
@@ -18,12 +19,12 @@ const settleMs = 25
 const idleShareMax = 0.1
 const settlingsMax = 40
 
-/** @param ask  resolves with the number of responses */
-export async function measureWork(pid: number, ask: () => Promise<number>): Promise<Work> {
+/** @param sendRequests  resolves with the number of responses */
+export async function measureWork(pid: number, sendRequests: () => Promise<number>): Promise<Work> {
   const cpuBeforeMs = await threadsCpuMs(pid)
   const startMs = systemClock.monotonic()
   const loadBeforeMs = ownCpuMs()
-  const requests = await ask()
+  const requests = await sendRequests()
   const loadCpuMs = ownCpuMs() - loadBeforeMs
   const wallMs = systemClock.monotonic() - startMs
   return { requests, wallMs, loadCpuMs, cpuMs: (await settledCpuMs(pid)) - cpuBeforeMs }

@@ -43,7 +43,7 @@ export class Datacenters {
     })
   }
 
-  /** No data passes between the datacenters until `heal`, and no connection learns of that. */
+  /** No data passes between the datacenters until `heal`, and no connection is reset or closed. */
   cut(): void {
     for (const relay of this.#relays) relay.isolate()
   }
@@ -69,8 +69,8 @@ export function apply(node: NodeProcess, file: JsonObject): Promise<TestResponse
   return succeeds(node.askGateway('POST', '/config/apply', { files: [{ name: 'kong.yml', text }] }))
 }
 
-export async function succeeds(asked: Promise<TestResponse>): Promise<TestResponse> {
-  const answer = await asked
+export async function succeeds(pending: Promise<TestResponse>): Promise<TestResponse> {
+  const answer = await pending
   if (answer.status >= 300) throw new Error(`answered with ${answer.status}: ${answer.text}`)
   return answer
 }

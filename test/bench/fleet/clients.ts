@@ -5,7 +5,7 @@ import { codeOf } from '../../../src/base/errors.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { until } from '../../support/wait.ts'
-import { type Acknowledged, judge, Ledger } from './ledger.ts'
+import { type Acknowledged, classifyResponse, Ledger } from './ledger.ts'
 import type { Stage } from './stage.ts'
 
 /** Sixty nodes on two cores must have time left to start and to probe each other. */
@@ -48,7 +48,10 @@ export class Clients {
     return counts
   }
 
-  /** Waits for a new write that names none of the serving nodes. Returns false if that takes too long. */
+  /**
+   * Waits for a new write that lists none of the serving nodes as lagging. Returns false if that takes too
+   * long.
+   */
   confirmedByAll(): Promise<boolean> {
     const from = this.ledger.writes.length
     return this.#stage.eventually(async () => {
@@ -64,7 +67,9 @@ export class Clients {
     await Promise.all(this.#loops)
   }
 
-  /** Routes are in the memory of every node, whereas keys are looked up and cached. Both ways are checked. */
+  /**
+   * Routes are in the memory of every node, whereas keys are looked up and cached. Both kinds are checked.
+   */
   async #keepWriting(): Promise<void> {
     for (let round = 0; !this.#isStopped; round++) {
       const [route, key] = [`route-${round}`, `key-${round}`]
@@ -85,7 +90,7 @@ export class Clients {
   /** These requests go on while writes fail, and reach nodes that have started since the last write. */
   async #keepVisiting(): Promise<void> {
     for (let round = 0; !this.#isStopped; round++) {
-      // Every other round asks for an older write, which a node could lose in a restart.
+      // Every other round checks an older write, which a node could lose in a restart.
       const age = round % 2 === 0 ? 0 : round
       await this.#onAll((node) => this.#visit(node, 'route', age))
       await this.#onAll((node) => this.#visit(node, 'revocation', age))
@@ -117,9 +122,9 @@ export class Clients {
     if (!write) return
     const target = kind === 'route' ? `/${write.name}/` : `/guarded?apikey=${write.name}`
     const status = await this.#request(node, target)
-    const outcome = judge(write, status)
+    const outcome = classifyResponse(write, status)
     this.#counts.requests++
-    // A request to a node that was ended meanwhile may fail.
+    // A request to a node that was stopped meanwhile may fail.
     if (outcome === 'failed' && this.#stage.serving.has(node)) this.failures.push(String(status))
     if (outcome !== 'stale') return
     this.#counts.stale++

@@ -1,4 +1,4 @@
-// What a start, an idle node and a write cost at one size of cluster.
+// Measures what a start, an idle node and a write cost at one size of cluster.
 import { systemClock } from '../../../src/base/clock.ts'
 import { inMs, mean, median, p50p99 } from '../../support/measure.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
@@ -7,7 +7,7 @@ import { readSentBytes, sentBetween } from './sent-bytes.ts'
 import type { Stage } from './stage.ts'
 
 export interface CostsPlan {
-  /** How long nodes stay idle before it counts: young nodes look for others more often. */
+  /** How long nodes stay idle before the measurement begins, since new nodes look for peers more often. */
   readonly settleMs: number
   readonly idleMs: number
   readonly writes: number
@@ -34,11 +34,11 @@ export const costsTables = {
 
 export type CostsTable = keyof typeof costsTables
 
-/** The first writes load code and make connections, and are not counted. */
+/** The first writes load code and open connections, and are not counted. */
 const warmUps = 10
-/** Between two writes, so that nodes do not handle several as one. */
+/** The pause between two writes, so that nodes do not batch them. */
 const pauseMs = 50
-/** After the last write, so that the work which nodes have put off is counted. */
+/** The wait after the last write, so that the nodes' deferred work is counted. */
 const tailMs = 1500
 
 /**
@@ -128,8 +128,8 @@ async function measureWrites(
 }
 
 /**
- * Writes through the first node. Returns the times of the writes that succeeded, and how many of them named a
- * node.
+ * Writes through the first node. Returns the times of the writes that succeeded, and how many of them listed
+ * a lagging node.
  */
 async function writeRoutes(stage: Stage, prefix: string, count: number) {
   const [writer] = stage.serving

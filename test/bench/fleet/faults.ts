@@ -7,11 +7,11 @@ import type { Stage } from './stage.ts'
 export interface FaultsPlan {
   /** How long the clients go on after the cluster has recovered from a fault. */
   readonly calmMs: number
-  /** How long killed nodes and Postgres stay away. */
+  /** How long killed nodes and Postgres stay down. */
   readonly outageMs: number
 }
 
-/** Returns the reasons of the starts that gave up. */
+/** Returns the reason for each failed start. */
 type Fault = (stage: Stage, plan: FaultsPlan) => Promise<readonly string[]>
 
 const faults = {
@@ -36,7 +36,7 @@ export const faultsHead: readonly string[] = [
   'then whole after s',
 ]
 
-/** Hands the row of each fault to `add`. Returns a sentence for each gate that was not met. */
+/** Hands the row of each fault to `add`. Returns a message for each pass criterion that was not met. */
 export async function runFaults(
   stage: Stage,
   plan: FaultsPlan,

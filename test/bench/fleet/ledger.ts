@@ -5,7 +5,7 @@ export interface Acknowledged {
   readonly kind: 'route' | 'key' | 'revocation'
   /** The name of the route, or the key. */
   readonly name: string
-  /** The nodes that the response named in `X-Troop-Lagging`. */
+  /** The nodes that the response listed in `X-Troop-Lagging`. */
   readonly lagging: readonly string[]
 }
 
@@ -20,7 +20,8 @@ export class Ledger {
   readonly writes: Acknowledged[] = []
 
   /**
-   * Returns a write of `kind` that the node must serve, since the write's response did not name it.
+   * Returns a write of `kind` that the node must serve, since the write's response did not list it as
+   * lagging.
    * @param age  0 for the newest write; it wraps around after the oldest
    */
   owedBy(node: string, kind: Acknowledged['kind'], age = 0): Acknowledged | undefined {
@@ -31,8 +32,11 @@ export class Ledger {
   }
 }
 
-/** Judges the response to a request that was sent after the write was acknowledged. */
-export function judge({ kind }: Acknowledged, status: number | string): 'right' | 'stale' | 'failed' {
+/** Classifies the response to a request that was sent after the write was acknowledged. */
+export function classifyResponse(
+  { kind }: Acknowledged,
+  status: number | string,
+): 'right' | 'stale' | 'failed' {
   if (status === statuses[kind].after) return 'right'
   return status === statuses[kind].before ? 'stale' : 'failed'
 }

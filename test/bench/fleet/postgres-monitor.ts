@@ -41,7 +41,8 @@ export class PostgresMonitor {
   }
 
   /**
-   * Returns the CPU time of the server's processes so far, also of ended ones, but not of the monitor's own.
+   * Returns the CPU time of the server's processes so far, also of exited processes, but not of the monitor's
+   * own.
    * @param dir  see `TestServer.dir`
    */
   async cpuMs(dir: string): Promise<number> {

@@ -1,5 +1,5 @@
-// Many nodes with default settings on a Postgres of their own. Unlike in cluster/fleet.ts, nodes start all at
-// once, and a start that fails is a result.
+// The environment ("stage") of the fleet benchmarks: many nodes with default settings on a dedicated
+// Postgres. Unlike in cluster/fleet.ts, nodes start all at once, and a failed start is recorded as a result.
 import { rm } from 'node:fs/promises'
 import { Agent } from 'node:http'
 import { systemClock, waitAtMost, withTimeout } from '../../../src/base/clock.ts'
@@ -11,8 +11,8 @@ import { type Launch, NodeProcess } from '../../support/node/node-process.ts'
 import { Planes } from '../../support/node/planes.ts'
 import { ask, type RawRequest, type RawResponse } from '../../support/proxy/raw-http.ts'
 import { usageOf } from '../../support/usage.ts'
+import { FalseFailureCounter } from './false-failure-counter.ts'
 import { PostgresMonitor } from './postgres-monitor.ts'
-import { Verdicts } from './verdicts.ts'
 
 export interface Version {
   readonly name: string
@@ -29,7 +29,7 @@ export interface StageOptions {
 export interface Starts {
   /** CPU time of each node that started, until it was ready. */
   readonly cpuMs: readonly number[]
-  /** The reason for each start that gave up or did not end in time. */
+  /** The reason for each start that failed or timed out. */
   readonly failures: readonly string[]
 }
 
@@ -37,7 +37,7 @@ export interface Starts {
 const requestLimitMs = 30_000
 /** A node that was asked to stop is killed after this time. */
 const stopLimitMs = 60_000
-/** Between two attempts of `eventually`, which must not load the nodes. */
+/** The pause between two attempts of `eventually`, which must not load the nodes. */
 const pollMs = 250
 /** The kernel kills a node when the benchmark ends, even if the benchmark is killed. */
 const tiedToParent = ['setpriv', '--pdeathsig', 'KILL']
@@ -65,12 +65,14 @@ export class Stage {
   readonly size: number
   readonly server: TestServer
   readonly monitor: PostgresMonitor
-  readonly verdicts = new Verdicts()
-  /** The nodes that a load balancer would use: ready, and not told to end. */
+  readonly verdicts = new FalseFailureCounter()
+  /** The nodes that a load balancer would use: ready, and not being stopped. */
   readonly serving = new Set<NodeProcess>()
-  /** Has the control planes, whether they run or not. */
+  /** Includes the control planes, whether they run or not. */
   readonly controlPlanes: NodeProcess[] = []
-  /** The bound of a wait for the whole cluster. A crowd shares the cores, so the bound grows with it. */
+  /**
+   * The timeout of a wait for the whole cluster. All nodes share the cores, so it grows with their number.
+   */
   readonly limitMs: number
   readonly #planes: Planes
   readonly #how: Launch
@@ -90,7 +92,7 @@ export class Stage {
     return this.#planes.group.database
   }
 
-  /** The settings that name the certificate of links. */
+  /** The certificate settings for the links between data planes and control planes. */
   get certificate(): JsonObject {
     return this.#planes.certificate
   }
@@ -116,7 +118,7 @@ export class Stage {
     return this.add(this.size - this.serving.size)
   }
 
-  /** Makes new nodes, and starts them all at once. */
+  /** Creates new nodes, and starts them all at once. */
   async add(count: number): Promise<Starts> {
     const nodes: NodeProcess[] = []
     for (let i = 0; i < count; i++) nodes.push(await this.#prepare({}))
@@ -128,11 +130,13 @@ export class Stage {
     const starts = await Promise.allSettled(nodes.map((node) => this.#launch(node)))
     return {
       cpuMs: starts.flatMap((start) => (start.status === 'fulfilled' ? [start.value] : [])),
-      failures: starts.flatMap((start) => (start.status === 'rejected' ? [lastWords(start.reason)] : [])),
+      failures: starts.flatMap((start) =>
+        start.status === 'rejected' ? [shortenStartError(start.reason)] : [],
+      ),
     }
   }
 
-  /** Signals all of `nodes` at once, and waits until they have ended. */
+  /** Signals all of `nodes` at once, and waits until they have exited. */
   async end(nodes: readonly NodeProcess[], signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     this.verdicts.expectEnd(nodes)
     const endings = nodes.map(async (node) => {
@@ -198,7 +202,7 @@ export class Stage {
     return this.ask(node.gatewayAdmin, path, { method, headers, body: JSON.stringify(body) })
   }
 
-  /** Sends a request to a listener of a node, on a connection that is kept. */
+  /** Sends a request to a listener of a node, on a keep-alive connection. */
   ask(url: string, target: string, { headers = [], ...asked }: RawRequest = {}): Promise<RawResponse> {
     const { host, port } = new URL(url)
     const request = { ...asked, headers: ['Host', host, ...headers], agent: this.#agent }
@@ -214,7 +218,7 @@ export class Stage {
     await Promise.all([this.monitor.stop(), group.upstream.stop(), rm(dir, { recursive: true })])
   }
 
-  /** Makes a node with Postgres, and without the longer timeouts that tests have. */
+  /** Creates a node with Postgres, and without the longer timeouts that tests have. */
   async #prepare(own: JsonObject): Promise<NodeProcess> {
     const { host, port, user, password, database } = this.database
     const settings = { postgres: { host, port, user, password, database }, admin_listen: '127.0.0.1:0' }
@@ -241,7 +245,7 @@ export class Stage {
 }
 
 /** Shortens the error of a start, which has the node's whole output, to its first line and its last two. */
-function lastWords(error: unknown): string {
+function shortenStartError(error: unknown): string {
   const [first, ...output] = describeError(error).trim().split('\n')
   return [first, ...output.slice(-2)].join(' ').slice(0, 600)
 }

@@ -1,5 +1,6 @@
-// A process of light followers. Its arguments are a configuration file and their number. It reports `loaded`,
-// starts all of them at the next message, and then reports `started`.
+// A process of light followers (minimal data planes, see light-follower.ts). Its arguments are a
+// configuration file and their number. It reports `loaded`, starts all of them at the next message, and then
+// reports `started`.
 import { once } from 'node:events'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import { systemClock } from '../../../src/base/clock.ts'

@@ -1,4 +1,5 @@
-// The light followers of a benchmark, spread over a few processes.
+// The light followers (minimal data planes, see light-follower.ts) of a benchmark, spread over a few
+// processes.
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'

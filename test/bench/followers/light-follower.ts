@@ -1,5 +1,6 @@
 // A data plane that is small enough for hundreds to share a process. Its link and its agent are the real
-// ones. It has no workers, no local copy and no receipt, so it acknowledges without a write to the disk.
+// ones. It has no workers, no local copy and no receipt (the on-disk record of acknowledged changes), so it
+// acknowledges without a write to the disk.
 import type { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import { Keyring } from '../../../src/base/keyring.ts'
 import { packageVersion } from '../../../src/base/os/version.ts'

@@ -1,4 +1,4 @@
-// Measures what a phase costs Postgres, the control planes and the light followers.
+// Measures what a phase costs Postgres, the control planes and the light followers (minimal data planes).
 import { systemClock } from '../../../src/base/clock.ts'
 import { median } from '../../support/measure.ts'
 import { usageOf } from '../../support/usage.ts'

@@ -1,4 +1,4 @@
-// How long new and kept connections wait at a proxy that wrk keeps busy, with no limit near.
+// Measures how long new and keep-alive connections wait at a proxy that wrk keeps busy, far below its limits.
 import { Agent } from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
 import { inMs, markdownTable, mean, median } from '../../support/measure.ts'

@@ -1,28 +1,28 @@
-// What a proxy gets done while ten times as many clients as it has connections ask a service that takes 100
-// ms.
+// Measures a proxy's throughput under a "crowd": ten times as many clients as its connection limit, all
+// calling a service that takes 100 ms.
 import { readFile } from 'node:fs/promises'
 import { systemClock } from '../../../src/base/clock.ts'
 import { inMs, markdownTable, mean, quantile } from '../../support/measure.ts'
 import { limitMemory } from '../../support/node/memory-limit.ts'
 import { type Probed, probe } from './probe.ts'
 import type { Contender } from './proxies.ts'
-import { sickPath } from './services.ts'
+import { delayedPath } from './services.ts'
 import { countSuccesses } from './successes.ts'
 
 export interface CrowdPlan {
   readonly connections: number
   /** A node compiles its code during this time. */
   readonly warmUpS: number
-  /** Of each run whose clients fit into the connections. */
+  /** The duration of each run whose clients fit within the connection limit. */
   readonly fittingS: number
-  /** Of the probe before and after the crowd. */
+  /** The duration of the probe before and after the crowd. */
   readonly probeS: number
-  /** Of the crowd. */
+  /** The duration of the run with the crowd. */
   readonly seconds: number
 }
 
 const memoryBytes = 512 * 1024 * 1024
-const path = sickPath(100)
+const path = delayedPath(100)
 
 /** The peak is the best rate with clients for these shares of the connections, or with the crowd. */
 const fittingShares = [0.7, 0.9]

@@ -1,4 +1,5 @@
-// What a healthy route loses while another service has twice as many clients as the proxy has connections.
+// Measures how much a healthy route suffers while another service has twice as many clients as the proxy has
+// connections.
 import { inMs, markdownTable, quantile } from '../../support/measure.ts'
 import { type Probed, probe } from './probe.ts'
 import type { Contender } from './proxies.ts'
@@ -8,10 +9,10 @@ import { countSuccesses } from './successes.ts'
 export interface NeighbourPlan {
   readonly connections: number
   readonly faults: readonly Fault[]
-  /** A node compiles its code during this time, first for kept connections and then for new ones. */
+  /** A node compiles its code during this time, first for keep-alive connections and then for new ones. */
   readonly warmUpS: number
   readonly rounds: number
-  /** Of each phase. */
+  /** The duration of each phase. */
   readonly seconds: number
 }
 
@@ -26,7 +27,7 @@ export async function measureNeighbour(
   return markdownTable(rows)
 }
 
-/** Calm and troubled phases take turns, so that a machine whose speed drifts affects both. */
+/** Phases with and without the fault alternate, so that a drift in the machine's speed affects both. */
 async function cellsOf(contender: Contender, fault: Fault, plan: NeighbourPlan) {
   const { connections, warmUpS, rounds, seconds } = plan
   await using releases = new AsyncDisposableStack()

@@ -1,5 +1,5 @@
-// Asks the healthy route at random moments, whatever the responses take. Half of the requests use kept
-// connections, and half new ones.
+// Sends requests to the healthy route at random moments, however long the responses take. Half of the
+// requests use keep-alive connections, and half use new connections.
 import { Agent, get } from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
 import { gapMs } from '../everyday/pace.ts'

@@ -10,13 +10,13 @@ import { findProgram } from '../../support/programs/program.ts'
 import { nameOf } from '../everyday/contenders.ts'
 import type { Cores } from '../everyday/cores.ts'
 import type { Listening } from '../everyday/peers.ts'
-import { end, startProgram } from '../everyday/programs.ts'
+import { startProgram, stopProgram } from '../everyday/programs.ts'
 import { temporaryDirectory } from '../everyday/stage.ts'
 import { create } from '../everyday/troop.ts'
 import type { Services } from './services.ts'
 
 export interface Limits {
-  /** Connections of clients. */
+  /** The limit on client connections. */
   readonly connections: number
   /** A command that executes a node within further limits. */
   readonly through?: readonly string[]
@@ -95,7 +95,7 @@ backend sick
 `,
   )
   const child = await startProgram(program, ['-db', '-f', path], port)
-  releases.defer(() => end(child))
+  releases.defer(() => stopProgram(child))
   return { pid: child.pid as number, port }
 }
 

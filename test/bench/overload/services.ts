@@ -1,21 +1,22 @@
-// The healthy and the sick service, in a process of their own: `node services.ts <healthy port> <sick port>`.
+// The healthy and the unhealthy ("sick") service, in a process of their own: `node services.ts <healthy port>
+// <sick port>`.
 import { createServer, type RequestListener } from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
 import { freePort } from '../../support/network/free-port.ts'
-import { end, startProgram } from '../everyday/programs.ts'
+import { startProgram, stopProgram } from '../everyday/programs.ts'
 
 /** The ports, by the first segment of the paths that lead there. */
 export type Services = Readonly<Record<'healthy' | 'sick', number>>
 
-/** The sick service reads the request, and responds after the milliseconds that this path names. */
-export function sickPath(delayMs: number): string {
+/** Returns a path for which the unhealthy service reads the request, and responds after `delayMs`. */
+export function delayedPath(delayMs: number): string {
   return `/sick/${delayMs}`
 }
 
 export async function startServices(releases: AsyncDisposableStack): Promise<Services> {
   const [healthy, sick] = [await freePort(), await freePort()]
   const child = await startProgram(process.execPath, [import.meta.filename, `${healthy}`, `${sick}`], sick)
-  releases.defer(() => end(child))
+  releases.defer(() => stopProgram(child))
   return { healthy, sick }
 }
 

@@ -1,21 +1,21 @@
-// The clients of the sick service, in a process of their own: `node sick-clients.ts <port> <fault> <count>`.
-// They wait as long as a request takes. After a response or a closed connection, each comes back in about a
-// second.
+// The clients of the unhealthy ("sick") service, in a process of their own: `node sick-clients.ts <port>
+// <fault> <count>`. They wait as long as a request takes. After a response or a closed connection, each
+// client retries in about a second.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { Agent, type ClientRequest, request } from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { end } from '../everyday/programs.ts'
-import { sickPath } from './services.ts'
+import { stopProgram } from '../everyday/programs.ts'
+import { delayedPath } from './services.ts'
 
 const uploaded = Buffer.alloc(512 * 1024)
 
 const faults = {
-  hangs: (port: number, agent: Agent) => begin(port, agent, 'GET', sickPath(3_600_000)).end(),
-  'takes 3 s': (port: number, agent: Agent) => begin(port, agent, 'GET', sickPath(3000)).end(),
+  hangs: (port: number, agent: Agent) => begin(port, agent, 'GET', delayedPath(3_600_000)).end(),
+  'takes 3 s': (port: number, agent: Agent) => begin(port, agent, 'GET', delayedPath(3000)).end(),
   'gets uploads that stall': (port: number, agent: Agent) => {
-    const upload = begin(port, agent, 'POST', sickPath(0))
+    const upload = begin(port, agent, 'POST', delayedPath(0))
     upload.write(uploaded)
     return upload
   },
@@ -31,7 +31,7 @@ export async function startSickClients(port: number, fault: Fault, count: number
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   await once(child.stdout, 'data')
-  return { [Symbol.asyncDispose]: () => end(child) }
+  return { [Symbol.asyncDispose]: () => stopProgram(child) }
 }
 
 function begin(port: number, agent: Agent, method: string, path: string): ClientRequest {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { temporaryDirectory } from '../everyday/stage.ts'
 
-/** The first and the last second of the clock are not whole, and are left out. */
+/** The first and the last second of the clock are incomplete, and are left out. */
 const script = `counts = {}
 local threads = {}
 setup = function(thread) table.insert(threads, thread) end

@@ -1,4 +1,4 @@
-// The faults of a soak. None of them may fail a request to a node that goes on running.
+// The faults that the soak test injects. None of them may fail a request to a node that goes on running.
 import { systemClock } from '../../../src/base/clock.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
@@ -13,7 +13,7 @@ export type Fault = (victims: Victims) => Promise<void>
 
 export const faults: readonly Fault[] = [restartNode, cutPostgresConnections, pauseNode]
 
-/** With default settings, the other nodes take the paused one for failed by then. */
+/** With default settings, the other nodes mark the paused node as failed within this time. */
 const pauseMs = 1500
 
 async function restartNode({ restarted }: Victims): Promise<void> {

@@ -49,7 +49,9 @@ export class LuaLoad {
     )
   }
 
-  /** Resolves with the new word, or with undefined if a lagging node may still use the previous one. */
+  /**
+   * Resolves with the new marker word, or with undefined if a lagging node may still use the previous one.
+   */
   async #change(): Promise<string | undefined> {
     const word = `word-${++this.#changes}`
     const writes = new Map<string, JsonObject>([[`routes/${word}`, { paths: [`/lua/${word}/`] }]])

@@ -1,4 +1,4 @@
-// Sends all kinds of everyday traffic at the same time, on connections that last and on new ones.
+// Sends all kinds of everyday traffic at the same time, on persistent connections and on new ones.
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { Client } from '../everyday/client.ts'
 import { type Traffic, traffics } from '../everyday/traffic.ts'
@@ -23,7 +23,7 @@ export class MixedLoad {
 
   /**
    * Resolves with the number of responses.
-   * @param requests  of each kind on the connections that last; fewer of the heavy kinds
+   * @param requests  of each kind on the persistent connections; fewer of the heavy kinds
    */
   async sendRound(requests: number): Promise<number> {
     this.#responses = 0

@@ -1,9 +1,10 @@
-// Counts requests and writes, and tells a wrong response from one that a fault or a slow machine has caused.
+// Counts requests and writes, and distinguishes a wrong response from a failure that a fault or a slow
+// machine has caused.
 import { UnexpectedResponse } from '../everyday/connection.ts'
 
-/** No time limit of the node is shorter, so it has no reason to give up in a quicker round. */
+/** No timeout of the node is shorter, so it has no reason to give up in a quicker round. */
 const usualSlowRoundMs = 5000
-/** With these statuses, a node says that a time limit has passed or that Postgres is away. */
+/** With these statuses, a node reports a timeout, or that Postgres is unreachable. */
 const lateStatuses = [408, 503, 504]
 
 export interface Round {
@@ -21,12 +22,12 @@ interface Failure {
 export class Tally {
   requests = 0
   writes = 0
-  /** Writes that named a lagging node. Their effect is not checked. */
+  /** Writes that reported a lagging node. Their effect is not checked. */
   incomplete = 0
   /** Failed changes that a fault explains. */
   disturbed = 0
   readonly wrong: string[] = []
-  /** Failures for lack of time. */
+  /** Failures caused by timeouts. */
   readonly late: string[] = []
   readonly #slowRoundMs: number
   readonly #failures: Failure[] = []
@@ -53,7 +54,7 @@ export class Tally {
   }
 }
 
-/** Nothing excuses other bytes in a body, or the state from before a write. */
+/** Wrong bytes in a body and stale state from before a write are never tolerated. */
 function isExcusable(error: unknown): boolean {
   if (!(error instanceof UnexpectedResponse)) return true
   return error.status === undefined || lateStatuses.includes(error.status)

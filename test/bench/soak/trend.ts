@@ -1,4 +1,4 @@
-// What a series of measurements says: it grows, or it does not.
+// Decides whether a series of measurements grows.
 import { median } from '../../support/measure.ts'
 
 export interface Sample {
@@ -31,7 +31,7 @@ export function trendOf(samples: readonly Sample[]): Trend {
   }
 }
 
-/** Whether a series has grown by more than it may: a share of what it was, and some units that are noise. */
+/** Returns true if a series has grown by more than `share` of its early value, plus `noise` units. */
 export function hasGrown({ early, late }: Trend, share: number, noise: number): boolean {
   return late > early * (1 + share) + noise
 }

@@ -1,4 +1,4 @@
-// What a process holds, as Linux counts it and as the node itself says.
+// Reads the resource use of a process, as reported by Linux and by the node itself.
 import { readdir, readFile, readlink } from 'node:fs/promises'
 import { Exposition } from '../../support/node/exposition.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'

@@ -1,4 +1,4 @@
-// Decides whether a cluster has stayed as it was.
+// Decides whether a soak test has passed: the cluster's resource use must have stayed stable.
 import { markdownTable } from '../../support/measure.ts'
 import type { Tally } from './tally.ts'
 import { hasGrown, trendOf } from './trend.ts'
@@ -34,7 +34,7 @@ export const measures = [
 
 const restMeasure = { ...measures[0], name: 'MB at rest' }
 
-/** The least that `log.keep_events` takes, so that the log is pruned within minutes. */
+/** The minimum value of `log.keep_events`, so that the change log is pruned within minutes. */
 export const eventsKept = 1000
 /** Nodes prune once a minute, so the log may also hold the events of this time. */
 const unprunedMs = 90_000
@@ -43,11 +43,11 @@ const eventsPerWriteMax = 2
 
 /** Fewer readings show no trend, and no share of failures. */
 const readingsMin = 12
-/** With more failures for lack of time than this share of the readings, a run proves too little. */
+/** With more timeouts than this share of the readings, a run proves too little. */
 const lateShareMax = 0.05
 const examplesMax = 5
 
-/** @param ending  why the run has ended before its time, if it has */
+/** @param ending  why the run has ended early, if it has */
 export function verdictOf(
   tally: Tally,
   readings: readonly Reading[],
@@ -59,7 +59,7 @@ export function verdictOf(
   const breaches = [
     ...(ending === undefined ? [] : [ending]),
     ...(tally.wrong.length > 0 ? ['responses were wrong'] : []),
-    ...(isBrief ? [] : [...doubtsOf(tally, readings), ...trends.grown]),
+    ...(isBrief ? [] : [...reasonsInconclusive(tally, readings), ...trends.grown]),
     ...(isLogPruned(readings) ? [] : ['the change log has grown']),
   ]
   const growth = isBrief ? 'The run was too short to judge growth.' : 'Nothing grew in the second half.'
@@ -98,7 +98,7 @@ function restLinesOf(atRest: readonly RestReading[]): string[] {
 }
 
 /** Returns the reasons for which a run without a wrong response still proves too little. */
-function doubtsOf({ late, incomplete, writes }: Tally, readings: readonly Reading[]): string[] {
+function reasonsInconclusive({ late, incomplete, writes }: Tally, readings: readonly Reading[]): string[] {
   return [
     ...(late.length > lateShareMax * readings.length ? ['the machine was too slow for a verdict'] : []),
     ...(incomplete > writes / 2 ? ['most writes named a lagging node'] : []),

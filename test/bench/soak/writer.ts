@@ -13,10 +13,13 @@ export class Writer {
   /** Keeps the entities of this writer apart from those of the others. */
   readonly #name: string
   #round = 0
-  /** False if the last write named a lagging node, which may then serve the former state. */
+  /** False if the last write reported a lagging node, which may then serve the previous state. */
   #isConfirmed = true
 
-  /** @param nodes  all of the cluster, which has the routes of the traffics `http`, `plugins` and `jwt` */
+  /**
+   * @param nodes  all nodes of the cluster, which has the routes of the traffic kinds `http`, `plugins` and
+   *   `jwt`
+   */
   constructor(node: NodeProcess, nodes: readonly NodeProcess[], tally: Tally) {
     this.#node = node
     this.#nodes = nodes
@@ -71,7 +74,7 @@ export class Writer {
     if (!this.#isConfirmed) this.#tally.incomplete++
   }
 
-  /** A node that is away keeps neither the others from being checked, nor the step from going on. */
+  /** An unreachable node neither prevents the checks of the other nodes, nor stops the step. */
   async #expect(expected: number, path: string, headers: HeaderValues = {}): Promise<void> {
     if (!this.#isConfirmed) return
     const check = async (node: NodeProcess) => {

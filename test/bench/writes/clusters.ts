@@ -16,7 +16,7 @@ export interface Cluster {
   readonly name: string
   readonly nodes: readonly [ClusterNode, ...ClusterNode[]]
   readonly postgres: EmptyPostgres
-  /** Begins the names of the entities' tables. */
+  /** The prefix of the entities' table names. */
   readonly tablePrefix: string
   /** The addresses at which the nodes call each other. */
   readonly clusterAddresses: readonly string[]
@@ -72,7 +72,7 @@ async function startThree<T>(start: () => Promise<T>): Promise<[T, ...T[]]> {
   return [await start(), ...(await allStarted([start(), start()]))]
 }
 
-/** If one start fails, the other starts must still register their releases. */
+/** If one start fails, the other starts must still register their cleanup functions. */
 async function allStarted<T>(starts: readonly Promise<T>[]): Promise<T[]> {
   await Promise.allSettled(starts)
   return Promise.all(starts)

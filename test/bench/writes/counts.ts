@@ -4,7 +4,7 @@ import { childrenOf } from '../../support/usage.ts'
 import type { Cluster } from './clusters.ts'
 import { type SystemCall, traceCalls } from './system-calls.ts'
 
-/** For one write, by the heading of the column. */
+/** The counts for one write, by column heading. */
 export type Counts = Readonly<Record<string, number>>
 
 /** A message of Postgres has a type of one byte, and then its length, which leaves the type out. */
@@ -35,7 +35,8 @@ export async function countWork(
     'Round trips to Postgres': roundTripsOf(withPostgres) / writes,
     'Postgres fsyncs': count('flush', /\/pg_wal\//) / writes,
     'Packets per peer': packets.length / (nodes.length - 1) / writes,
-    // The receipt is opened with O_DSYNC, so each write is a flush.
+    // The receipt (the on-disk record of acknowledged changes) is opened with O_DSYNC, so each write is a
+    // flush.
     'Receipt flushes': count('write', /\/[^/]*receipt[^/]*$/) / nodes.length / writes,
     'SQLite commits': count('flush', /\.db-wal$/) / nodes.length / writes,
     Notifications: notificationsOf(withPostgres) / nodes.length / writes,

@@ -13,7 +13,7 @@ import type { Writers } from './load.ts'
 const tables = ['plugins', 'routes', 'services', 'keyauth_credentials', 'consumers']
 /** The commands read only the entities with this tag, and so leave the entities of other loads alone. */
 const tag = 'file'
-/** A turn is long and warms itself up, so a file needs only a part of the usual warm-up. */
+/** Applying a file takes long and warms the nodes up, so it needs only a part of the normal warm-up. */
 const warmUpShare = 0.25
 
 export function deckWriters(cluster: Cluster, releases: AsyncDisposableStack): Promise<Writers> {
@@ -62,7 +62,7 @@ function fileOf(entities: number): JsonObject {
   return { _format_version: '1.1', _info: { select_tags: [tag] }, services, consumers }
 }
 
-/** Deletes with SQL, since the Admin API would take as long as the turn. */
+/** Deletes with SQL, since the Admin API would take as long as the measured writes. */
 async function removeEntities(
   { name, postgres, tablePrefix, nodes }: Cluster,
   entities: number,

@@ -2,12 +2,15 @@
 import type { Cluster } from './clusters.ts'
 
 export interface Load {
-  /** Names the load for `--only`. */
+  /** The name for `--only`. */
   readonly id: string
   readonly name: string
   /** The load is left out unless this program is installed. */
   readonly program?: string
-  /** A turn applies one file, whose entities count as writes. Other turns last for a fixed time. */
+  /**
+   * If true, each measurement ("turn") applies one file, whose entities count as writes. Other turns last for
+   * a fixed time.
+   */
   readonly isFile?: true
   /** Resolves with undefined if the cluster cannot take this load. */
   prepare(cluster: Cluster, releases: AsyncDisposableStack): Promise<Writers | undefined>

@@ -1,4 +1,4 @@
-// Clients that send one write after the other on connections that they keep. Every response is checked.
+// Clients that send one write after the other on keep-alive connections. Every response is checked.
 import { Agent } from 'node:http'
 import { Agent as TlsAgent } from 'node:https'
 import { systemClock } from '../../../src/base/clock.ts'

@@ -12,7 +12,7 @@ export interface Plan {
   readonly rounds: number
   readonly turnMs: number
   readonly fileRounds: number
-  /** In a file. */
+  /** The number of entities in a file. */
   readonly entities: number
   readonly countedWrites: number
 }

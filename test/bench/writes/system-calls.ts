@@ -25,7 +25,7 @@ const acts: Readonly<Record<string, SystemCall['act']>> = {
   fdatasync: 'flush',
 }
 
-/** This is room for dozens of notifications in one read. */
+/** This is enough for dozens of notifications in one read. */
 const dataBytesMax = 4096
 
 /**
@@ -52,7 +52,7 @@ export async function traceCalls<T>(
   tracer.stderr.setEncoding('utf8').on('data', (text: string) => {
     printed += text
   })
-  // strace names each process when it has attached to it, or has failed to.
+  // strace logs each process when it has attached to it, or has failed to.
   await until(() => tracer.exitCode !== null || pids.every((pid) => printed.includes(String(pid))))
   if (!printed.includes('attached')) return undefined
   const result = await work()

@@ -137,7 +137,7 @@ export function adminSignInSuite(stageOf: () => Stage): void {
       expect(body.data.map(({ subject }: JsonObject) => subject)).not.include(user.id)
     }
 
-    it('begins on one node, ends on another, and gives all nodes the role of the group for an hour', async () => {
+    it("begins on one node, finishes on another, and grants the group's role on all nodes for an hour", async () => {
       const user = await addMember()
       const token = await signIn(user)
       expect((await stage.shown()).url).equal(`${pageUrl}#/services`)
@@ -151,7 +151,7 @@ export function adminSignInSuite(stageOf: () => Stage): void {
       for (const { output } of nodes) expect(output).not.include(token)
     })
 
-    it('refuses a person without a group, and one in a subgroup of the same name', async () => {
+    it('rejects a person without a group, and one in a subgroup of the same name', async () => {
       const stranger = await stage.realm.addUser()
       await goToKeycloak()
       await expectRefusal(stranger, 'has no role on this gateway: the issuer did not send any groups')
@@ -163,7 +163,7 @@ export function adminSignInSuite(stageOf: () => Stage): void {
       await expectRefusal(seller, 'none of the groups grants one')
     })
 
-    it('refuses a code that was used, on each node', async () => {
+    it('rejects an authorization code that was already used, on each node', async () => {
       const token = await signIn(await addMember())
       for (const node of nodes) {
         const { status, body } = await node.askGateway('POST', '/auth', returned)
@@ -173,7 +173,7 @@ export function adminSignInSuite(stageOf: () => Stage): void {
       expect(await statuses(token)).deep.equal([200, 200, 200])
     })
 
-    it('refuses an ID token with another nonce', async () => {
+    it('rejects an ID token with another nonce', async () => {
       await goToKeycloak()
       const form = new URL((await stage.shown()).url)
       form.searchParams.set('nonce', 'of-another-attempt')
@@ -188,7 +188,7 @@ export function adminSignInSuite(stageOf: () => Stage): void {
       await shows('Sign in to Troop')
     })
 
-    it("ends all of a person's sign-ins when a super-admin deletes the name", async () => {
+    it("ends all of a person's sign-ins when a super-admin deletes that person by name", async () => {
       const user = await addMember()
       const first = await signIn(user)
       await stage.browser.reset()
@@ -200,7 +200,7 @@ export function adminSignInSuite(stageOf: () => Stage): void {
       await shows('Your session has ended')
     })
 
-    it('keeps sign-ins and the token of the settings while the issuer is away, and makes no new one', async () => {
+    it('keeps existing sign-ins and the configured admin token valid while the issuer is unreachable, but allows no new sign-in', async () => {
       const token = await signIn(await addMember())
       await stage.browser.reset()
       await goToKeycloak()
@@ -210,7 +210,7 @@ export function adminSignInSuite(stageOf: () => Stage): void {
       for (const valid of [token, emergencyToken]) expect(await statuses(valid)).deep.equal([200, 200, 200])
     })
 
-    it('lets sign-ins read while Postgres is away, and makes new ones when it is back', async () => {
+    it('lets signed-in users read while Postgres is unreachable, and allows new sign-ins once it is back', async () => {
       const token = await signIn(await addMember())
       await stage.browser.reset()
       await goToKeycloak()
@@ -222,7 +222,7 @@ export function adminSignInSuite(stageOf: () => Stage): void {
         expect((await askEach(valid, '/services')).map(({ status }) => status)).deep.equal([200, 200, 200])
       toPostgres.onRequest = () => {}
       await untilAllNodesCounted(nodes, bearer(emergencyToken))
-      // Keycloak still knows the browser, and asks for no password.
+      // Keycloak still has the browser's session, and asks for no password.
       await press('Sign in with OpenID Connect')
       await shows('Sign out')
       expect(await statuses(await tokenOfTab())).deep.equal([200, 200, 200])

@@ -34,7 +34,7 @@ const forIdTokens: readonly Configuration[] = [
 ]
 
 export function bearerSuite(stageOf: () => Stage): void {
-  describe('its JWTs as bearer tokens', () => {
+  describe("Keycloak's JWTs as bearer tokens", () => {
     let stage: Stage
     let tokens: Record<string, string>
 
@@ -59,7 +59,7 @@ export function bearerSuite(stageOf: () => Stage): void {
       return statuses
     }
 
-    it('are of all kinds', () => {
+    it('include every kind of token that Keycloak signs', () => {
       expect(byKind(claimsOf)).containSubset({
         'access token of a user': { typ: 'Bearer' },
         'access token of a program': { typ: 'Bearer', client_id: 'gateway' },
@@ -89,7 +89,7 @@ export function bearerSuite(stageOf: () => Stage): void {
       })
     }
 
-    it('do not count for oidc with its defaults, which redirects to the sign-in', async () => {
+    it('are ignored by oidc with its defaults, which redirects to the sign-in', async () => {
       expect(await statusesWith(['oidc', {}])).deep.equal(byKind(() => 302))
     })
   })

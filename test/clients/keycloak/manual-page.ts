@@ -1,4 +1,4 @@
-// Reads the recipes of a page of the reference, so that the tests fail when the page goes wrong.
+// Reads the recipes of a page of the reference, so that the tests fail when the page is wrong.
 import assert from 'node:assert'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -43,7 +43,7 @@ export function oauth2ProxySuite(stageOf: () => Stage): void {
     after(() => proxy?.stop())
     beforeEach(() => stage.browser.reset())
 
-    it('signs a user in, returns to the page, and names the user to the service', async () => {
+    it("signs a user in, returns to the page, and passes the user's name to the service", async () => {
       const user = await stage.realm.addUser()
       const shown = await stage.signIn('/wiki/page?a=1', user)
       expect(shown.url).equal(`${stage.gateway}/wiki/page?a=1`)
@@ -63,12 +63,12 @@ export function oauth2ProxySuite(stageOf: () => Stage): void {
       expect(await post()).deep.equal([302, 302])
     })
 
-    it('keeps a user of another domain out', async () => {
+    it('rejects a user of another email domain', async () => {
       expect(await stage.signIn('/wiki', await stage.realm.addUser('example.org'))).include({ status: 403 })
       expect(await stage.statuses('/wiki', await stage.session())).deep.equal([302, 302])
     })
 
-    it('answers 401 in place of the redirect, with the other path that the manual names', async () => {
+    it('responds with 401 instead of a redirect, with the alternative path from the manual', async () => {
       await apply(recipe.replace(/(?<=uri: .*:4180)\/$/m, page.code('/oauth2/auth')))
       expect(await stage.statuses('/wiki')).deep.equal([401, 401])
     })
@@ -100,7 +100,7 @@ export function oauth2ProxySuite(stageOf: () => Stage): void {
       expect(stage.upstream.seen.at(-1)).include({ method: 'OPTIONS', url: '/private' })
     })
 
-    it('gets both rules wrong without preserve_method, as the manual warns', async () => {
+    it('applies both method rules incorrectly without preserve_method, as the manual warns', async () => {
       await apply(recipe.replace('preserve_method: true', ''))
       expect(await stage.statuses('/wiki/public/1', { method: 'DELETE' })).deep.equal([200, 200])
       expect(await stage.statuses('/wiki/private', preflight)).deep.equal([302, 302])

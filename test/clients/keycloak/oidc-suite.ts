@@ -29,7 +29,7 @@ export function oidcSuite(stageOf: () => Stage): void {
       expect(await stage.statuses('/wiki', await stage.session())).deep.equal([200, 200])
     })
 
-    it('shows the service when the user presses Back after the sign-in', async () => {
+    it("shows the service's page when the user presses Back after the sign-in", async () => {
       const user = await stage.realm.addUser()
       await stage.signIn('/wiki', user)
       await stage.browser.follow(() => history.back())
@@ -37,7 +37,7 @@ export function oidcSuite(stageOf: () => Stage): void {
       expect(await stage.realm.eventsOf(user, 'LOGIN')).length(2)
     })
 
-    it('leaves only the path of the filter open', async () => {
+    it('allows unauthenticated access only to the path in the filters setting', async () => {
       expect(await stage.statuses('/wiki/health')).deep.equal([200, 200])
       expect(await stage.statuses('/wiki/health/more')).deep.equal([302, 302])
     })

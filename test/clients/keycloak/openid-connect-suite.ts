@@ -12,7 +12,9 @@ declare const navigator: {
   serviceWorker: { register(url: string, options: object): Promise<unknown>; ready: Promise<unknown> }
 }
 
-/** Troop takes a token that has expired on its way, so a busy machine only makes the refresh come sooner. */
+/**
+ * Troop accepts a token that has expired in transit, so a busy machine only makes the refresh come sooner.
+ */
 const shortLived = { attributes: { 'access.token.lifespan': '3' } }
 
 export function openidConnectSuite(stageOf: () => Stage): void {
@@ -20,7 +22,7 @@ export function openidConnectSuite(stageOf: () => Stage): void {
   const recipe = page.block('Sign-in with Keycloak', 'yaml')
   let stage: Stage
 
-  /** Makes the client as the recipe's steps say. */
+  /** Creates the client by following the recipe's steps. */
   const putClient = (settings: JsonObject = {}) =>
     stage.realm.putClient('gateway', {
       redirectUris: [stage.localize(page.code('http://127.0.0.1:8000/wiki/'))],
@@ -51,7 +53,7 @@ export function openidConnectSuite(stageOf: () => Stage): void {
       }
     })
 
-    it('refuses a user without the role', async () => {
+    it('rejects a user without the role', async () => {
       const { status, text } = await stage.signIn('/wiki', await stage.realm.addUser())
       expect(status).equal(403)
       expect(text).include('The caller lacks the required roles')
@@ -75,7 +77,7 @@ export function openidConnectSuite(stageOf: () => Stage): void {
       expect(used.slice(1)).deep.equal(issued.slice(0, -1))
     })
 
-    it('refuses a user after the refresh that follows the loss of the role', async () => {
+    it('rejects a user at the first token refresh after the user has lost the role', async () => {
       await putClient(shortLived)
       const user = await stage.realm.addStaff()
       echoOf(await stage.signIn('/wiki', user))
@@ -83,7 +85,7 @@ export function openidConnectSuite(stageOf: () => Stage): void {
       expect(await statusesOnceRefused()).deep.equal([403, 403])
     })
 
-    it('ends a session whose refresh Keycloak refuses', async () => {
+    it('ends a session whose refresh Keycloak rejects', async () => {
       await putClient(shortLived)
       const user = await stage.realm.addStaff()
       echoOf(await stage.signIn('/wiki', user))
@@ -197,7 +199,7 @@ export function openidConnectSuite(stageOf: () => Stage): void {
       expect(await statusesOf('stock', 'stock:read')).deep.equal([200, 200])
     })
 
-    it('refuses a token for another audience, and one without the scope', async () => {
+    it('rejects a token for another audience, and one without the scope', async () => {
       expect(await statusesOf('billing', 'stock:read')).deep.equal([403, 403])
       expect(await statusesOf('stock', 'openid')).deep.equal([403, 403])
     })

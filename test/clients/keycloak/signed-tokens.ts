@@ -10,7 +10,7 @@ import { claimsOf, type Stage } from './stage.ts'
 
 /**
  * Returns the tokens by their kind. As far as their kind allows it, they are for the client `gateway` and of
- * sessions that go on, so only the kind can be the reason for a refusal.
+ * active sessions, so only the kind can be the reason for a rejection.
  */
 export async function signedTokens(stage: Stage): Promise<Record<string, string>> {
   const resources = new CleanupStack()

@@ -59,7 +59,7 @@ export class Stage {
     return text.replace(/(?<=127\.0\.0\.1:)\d+/g, (shown) => ports[shown] ?? expect.fail(`port ${shown}`))
   }
 
-  /** Makes a file of the manual the whole configuration of both nodes. */
+  /** Applies a file from the manual as the whole configuration of both nodes. */
   async apply(recipe: string, ports?: Ports): Promise<void> {
     const files = [{ name: 'kong.yml', text: `_format_version: "3.0"\n${this.localize(recipe, ports)}` }]
     const { body } = await this.nodes[0].askGateway('POST', '/config/apply', { files, prune: true })
@@ -110,7 +110,7 @@ export class Stage {
     )
   }
 
-  /** Returns the browser's present cookies for the gateway, as options of a request. */
+  /** Returns the browser's current cookies for the gateway, as options of a request. */
   async session(): Promise<RequestInit> {
     return { headers: { cookie: await this.browser.cookiesFor(`${this.gateway}/wiki`) } }
   }

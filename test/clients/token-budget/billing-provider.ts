@@ -1,4 +1,4 @@
-// A provider with OpenAI's chat format that keeps its own bill. The prompt scripts each answer.
+// A provider with OpenAI's chat format that keeps its own bill. The prompt scripts each completion.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout } from 'node:timers/promises'
@@ -11,7 +11,7 @@ export interface Script {
   readonly words: number
   /** The tokens by which the prompt exceeds a third of its bytes, which is Troop's estimate. */
   readonly error: number
-  /** Before a whole answer, and before the usage of a stream. */
+  /** The delay before a non-streamed response, and before the usage event of a stream. */
   readonly delayMs: number
   /** True for a stream that goes on until it is cancelled. */
   readonly isEndless: boolean

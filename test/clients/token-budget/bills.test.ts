@@ -1,4 +1,4 @@
-// Seeded teams use up their budgets on a node with two workers and on a data plane, beside a provider that
+// Seeded teams use up their budgets on a node with two workers and on a data plane, with a provider that
 // keeps its own bill. TEST_SEEDS and TEST_SEED choose the runs, and TEST_RELEASE another commit.
 import { randomUUID } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
@@ -24,7 +24,7 @@ const budgetId = randomUUID()
 const clientsPerTeam = 6
 const callsPerClient = 6
 
-/** The seeds go through these in turn. */
+/** The seeds cycle through these. */
 const setups = [
   ['cluster', 'none'],
   ['redis', 'none'],
@@ -38,7 +38,7 @@ const setups = [
 const first = Number(process.env.TEST_SEED ?? 0)
 const count = Number(process.env.TEST_SEEDS ?? (process.env.TEST_SEED ? 1 : setups.length))
 
-describe("token budgets beside the provider's bill", () => {
+describe("token budgets compared with the provider's bill", () => {
   const resources = new AsyncDisposableStack()
   let postgres: TestServer
   let planes: Planes
@@ -95,8 +95,8 @@ describe("token budgets beside the provider's bill", () => {
   const usageOf = (name: string, team: string) => `/plugins/budget/usage/${name} ${team}`
 
   /**
-   * Sets the global budget, and adds a route to each service. Only slow calls use the hasty one, since a
-   * stream that timed out on a slow machine would be estimated.
+   * Sets the global budget, and adds a route to each service. Only slow calls use the route with the short
+   * timeout, since a stream that timed out on a slow machine would be estimated.
    */
   async function addBudget(name: string, policy: string): Promise<void> {
     const config = {
@@ -113,7 +113,7 @@ describe("token budgets beside the provider's bill", () => {
       await eventually(async () => expect(await chargeOf(node, name, 'nobody')).equal(0))
   }
 
-  /** A request that can never fit shows the count, up to the budget. */
+  /** A request that can never fit the budget reveals the current count, up to the budget. */
   async function chargeOf(node: NodeProcess, name: string, team: string): Promise<number> {
     const body = JSON.stringify({ ...chat, max_tokens: 10 * budget })
     const { headers } = await node.call(`/${name}/patient/v1/chat/completions`, {
@@ -132,7 +132,7 @@ describe("token budgets beside the provider's bill", () => {
     return [...rows, ...inRedis].map(({ key, used }) => [String(key), Number(used)])
   }
 
-  /** Returns the counts that have fallen before `work` ended. */
+  /** Returns the counts that have decreased before `work` ended. */
   async function fallsDuring(work: Promise<unknown>): Promise<string[]> {
     const highest = new Map<string, number>()
     const falls: string[] = []
@@ -177,7 +177,7 @@ describe("token budgets beside the provider's bill", () => {
   for (let seed = first; seed < first + count; seed++) {
     const [policy, fault] = setups[seed % setups.length] as (typeof setups)[number]
 
-    it(`seed ${seed}: policy ${policy}, fault ${fault}`, async () => {
+    it(`agree in a random run with seed ${seed}, policy ${policy} and fault ${fault}`, async () => {
       const random = seededRandom(seed + 1)
       const provider = new BillingProvider()
       planes.group.upstream.answer = provider.answer
@@ -204,7 +204,8 @@ describe("token budgets beside the provider's bill", () => {
         }
       })
       const serial = makeSerialCalls(serialCalls, name, () => urls.get(anyNode()) as string)
-        // A dead node's reservations, or those in a store that is away, may cause a 429 that SDKs retry.
+        // A dead node's reservations, or those in a store that is unreachable, may cause a 429 that SDKs
+        // retry.
         .then(
           (refusal) => refusal && (fault === 'none' || refusal.isFinal) && wronglyRefused.push(refusal.text),
         )

@@ -1,20 +1,24 @@
-// Draws the calls of a team, and makes them as an SDK does: with two retries, unless a response forbids them.
+// Generates the random calls of a team, and makes them as an SDK does: with two retries, unless a response
+// forbids them.
 import { setTimeout } from 'node:timers/promises'
 import type { Random } from '../../../src/base/random.ts'
 import { promptTokensOf, type Script } from './billing-provider.ts'
 
 export const readTimeoutMs = 400
 
-/** `bounded` always limits its answers, `open` often does not, and `rough` also cancels streams early. */
+/**
+ * `bounded` always limits the length of its completions, `open` often does not, and `rough` also cancels
+ * streams early.
+ */
 export const teams = ['bounded', 'open', 'rough'] as const
 
 export interface Call {
   readonly team: string
   readonly service: 'hasty' | 'patient'
   readonly body: string
-  /** The tokens that must be left for it, at most. */
+  /** The most tokens that must be left in the budget for this call. */
   readonly needs: number
-  /** The client leaves when it reads this text. */
+  /** The client disconnects when it reads this text. */
   readonly leavesAt: string | undefined
   readonly patienceMs: number
 }

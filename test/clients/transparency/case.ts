@@ -1,9 +1,10 @@
-// A case is healthy traffic that runs once on each way from the clients to the services.
+// A case is valid traffic that runs once on each "way": a network path from the clients to the services,
+// which is direct, through nginx, or through Troop.
 import type { JsonObject } from '../../../src/base/json.ts'
 
 export type Service = 'web' | 'django' | 'files' | 'git'
 
-/** Leads to a server that a case has started for itself. */
+/** Exposes a server that a case has started for itself. */
 export interface Gateway {
   readonly name: 'direct' | 'nginx' | 'troop'
   /** The temporary directory of all ways. */
@@ -12,7 +13,7 @@ export interface Gateway {
   readonly stack: AsyncDisposableStack
   /**
    * Passes the requests below `path` to `port`, with the client's `Host`.
-   * @param settings  of the node, if the case needs other than the defaults
+   * @param settings  node settings, if the case needs non-default values
    */
   expose(path: string, port: number, settings?: JsonObject): Promise<Origins>
 }
@@ -28,9 +29,9 @@ export type Origins = Readonly<Record<'HTTP/1.1' | 'HTTP/2', string>>
 /** The ports that clients use on one way. A path begins with the name of its service. */
 export interface Way extends Gateway, Readonly<Record<Service, number>> {
   readonly grpc: number
-  /** Leads to the web service by TLS, with HTTP/2 or HTTP/1.1. */
+  /** Reaches the web service over TLS, with HTTP/2 or HTTP/1.1. */
   readonly tls: number
-  /** HAProxy takes HTTP/1.1 here, and speaks HTTP/2 to the port `tls`. */
+  /** HAProxy accepts HTTP/1.1 here, and speaks HTTP/2 to the port `tls`. */
   readonly haproxy: number
 }
 
@@ -45,13 +46,13 @@ export interface Case<W = Way> {
   run(way: W): Promise<unknown>
   /** Starts the servers that only this case uses. */
   prepare?(way: W): Promise<unknown>
-  /** Long cases mostly wait. They all start at the beginning, and run beside the others. */
+  /** Long cases mostly wait. They all start at the beginning, and run concurrently with the others. */
   readonly isLong?: true
   /** The ways on which the case has to fail. */
   readonly fails?: Readonly<Partial<Record<Gateway['name'], KnownFailure>>>
 }
 
-/** More than twice the usual time-out of 60 s. */
+/** More than twice the default timeout of 60 s. */
 export const longSeconds = 150
 
 export function urlOf(way: Way, service: Service, path: string): string {

@@ -1,4 +1,5 @@
-// Runs each case on all ways, and compares the outcomes with its `fails`.
+// Runs each case on all ways (direct, through nginx, through Troop), and compares the outcomes with its
+// `fails`.
 import { expect } from 'chai'
 import { inTime } from '../../support/wait.ts'
 import type { Case, Gateway } from './case.ts'
@@ -38,7 +39,7 @@ export function compareWays<W extends Gateway>(
 
 interface Run {
   readonly ended: Promise<unknown>
-  /** Has each way on which the case has not ended as the table says. */
+  /** Lists each way on which the case's outcome differs from the expected one. */
   readonly surprises: ReadonlyMap<Gateway['name'], string>
 }
 

@@ -1,4 +1,4 @@
-// nginx and Troop in front of a service, and the direct way to it.
+// nginx and Troop in front of a service, and the direct path to it.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

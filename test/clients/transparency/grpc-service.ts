@@ -7,7 +7,7 @@ import { pause, piecesOf, summarize } from './payload.ts'
 export const kinds = ['unary', 'serverStream', 'clientStream', 'twoWay'] as const
 export type Kind = (typeof kinds)[number]
 
-/** The types of Node's streams demand that a destination takes texts too. */
+/** The types of Node's streams demand that a destination accepts strings too. */
 type Message = Uint8Array | string
 type Call = grpc.ServerDuplexStream<Buffer, Message> & { readonly request: Buffer }
 type Respond = grpc.sendUnaryData<Buffer>
@@ -32,7 +32,7 @@ export async function startGrpcService(stack: AsyncDisposableStack): Promise<num
   add('chat', 'bidi', (call) => call.pipe(call))
   add('watch', 'bidi', (call) => call.once('data', (order) => send(call, order)))
 
-  // A hanging call sends a head with an id. `awaitCancel` responds once that call is cancelled.
+  // A hanging call sends response headers with an id. `awaitCancel` responds once that call is cancelled.
   const cancels: Promise<unknown>[] = []
   for (const kind of kinds) {
     add(`hang-${kind}`, kind === 'twoWay' ? 'bidi' : kind, (call) => {

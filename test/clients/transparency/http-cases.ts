@@ -32,7 +32,7 @@ const webTraffic = [
   quick('a download of 10 MB', download(megabytes(10))),
   quick('an upload of 10 MB', sizedUpload(web, megabytes(10))),
   quick('an upload of 10 MB without a length', upload(web, megabytes(10))),
-  quick('the early refusal of an upload', refusedUpload),
+  quick('the early refusal of an upload', rejectedUpload),
   quick('a cookie of 7 kB', header('cookie', `session=${'a'.repeat(7000)}`)),
 
   long('long polls of 30 s each', pollInTurn),
@@ -166,7 +166,7 @@ function upload(path: string, payload: Payload, headers: OutgoingHttpHeaders = {
     expect(await text(await bodyOf(client, path, { payload, headers }))).equal(await summaryOf(payload))
 }
 
-async function refusedUpload(client: HttpClient): Promise<void> {
+async function rejectedUpload(client: HttpClient): Promise<void> {
   const payload = trickle({ bytes: 1000, everySeconds: 0.1, forSeconds: 1 })
   const { status, body } = await client.send(webPath('refuse'), {
     payload,

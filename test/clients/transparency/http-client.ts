@@ -1,4 +1,4 @@
-// Node's clients of HTTP/1.1 and HTTP/2, in one form.
+// Node's clients of HTTP/1.1 and HTTP/2, behind one interface.
 import { once } from 'node:events'
 import { Agent, type OutgoingHttpHeaders, request } from 'node:http'
 import { connect, type Settings } from 'node:http2'

@@ -30,7 +30,7 @@ export async function* piecesOf({ count, bytes, pauseSeconds }: Payload): AsyncG
   }
 }
 
-/** Returns the length and the digest, in the words of django_app.py. */
+/** Returns the length and the digest, in the format of django_app.py. */
 export async function summarize(pieces: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash('sha256')
   let bytes = 0

@@ -47,7 +47,7 @@ async function writeImage(folder: string): Promise<string[]> {
     await writeFile(pathOf(folder, digest), bytes)
     return { mediaType: `application/vnd.oci.image.${type}`, digest, size: bytes.length }
   }
-  // The zeros keep skopeo from taking a layer for compressed.
+  // The zeros keep skopeo from mistaking a layer for a compressed one.
   const contents = Array.from({ length: 4 }, () => randomBytes(24 * 2 ** 20).fill(0, 0, 16))
   const layers = await Promise.all(contents.map((bytes) => writeBlob('layer.v1.tar', bytes)))
   const digests = layers.map(({ digest }) => digest)

@@ -1,5 +1,6 @@
-// A slow curl and a bystander share a gunicorn with its defaults: one worker, which serves one request at a
-// time and is ended after 30 s on it. Each transfer takes longer than that.
+// A slow curl and a bystander (a second client with small requests) share a gunicorn with its defaults: one
+// worker, which serves one request at a time and is killed after 30 s on one request. Each transfer takes
+// longer than that.
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -19,7 +20,7 @@ interface Gunicorn {
 /** @param curl  starts curl with the URL, and returns its output */
 type Transfer = (curl: (flags: readonly string[], input?: AsyncIterable<Buffer>) => Readable) => Promise<void>
 
-/** Longer than the default of `proxy.upload_pause` and the bystander's patience together. */
+/** Longer than the default of `proxy.upload_pause` and the bystander's timeout together. */
 const stallSeconds = 40
 const patienceSeconds = 20
 const uploaded = megabytes(4)

@@ -1,4 +1,4 @@
-// Requests that are written by hand, as no usual client sends them on demand.
+// Requests that are written by hand, as no ordinary client sends them on demand.
 import type { Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { expect } from 'chai'

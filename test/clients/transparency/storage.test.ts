@@ -16,7 +16,7 @@ const topics = {
   'skopeo and a registry': registryCases,
 }
 
-describe('storage behind a node with its defaults, beside nginx', function () {
+describe('storage protocols through a node with default settings, compared with nginx', function () {
   compareWays(this, topics, startWays)
 })
 

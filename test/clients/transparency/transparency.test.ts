@@ -1,6 +1,6 @@
-// Traffic that works through nginx with its defaults works through a node with its own. Real clients and
-// servers run each case directly, through nginx and through Troop. It has to work on all three ways, unless
-// its `fails` names a way and the reason. Then it has to fail there, with that error.
+// Traffic that works through nginx with its defaults works through a node with its defaults. Real clients and
+// servers run each case directly, through nginx and through Troop. It has to work on all three paths
+// ("ways"), unless its `fails` names a way and the reason. Then it has to fail there, with that error.
 import { compareWays } from './comparison.ts'
 import { grpcCases } from './grpc-cases.ts'
 import { djangoCases, haproxyCases, http1Cases, http2Cases } from './http-cases.ts'
@@ -21,6 +21,6 @@ const topics = {
   'a bare socket': socketCases,
 }
 
-describe('a node with its defaults, beside nginx', function () {
+describe('traffic through a node with default settings, compared with nginx', function () {
   compareWays(this, topics, startWays)
 })

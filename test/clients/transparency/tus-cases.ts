@@ -1,4 +1,4 @@
-// Uploads to tusd that break off and are resumed (https://tus.io/protocols/resumable-upload).
+// Uploads to tusd that are interrupted and are resumed (https://tus.io/protocols/resumable-upload).
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, readFile } from 'node:fs/promises'
@@ -83,7 +83,7 @@ async function close(socket: Socket): Promise<void> {
   socket.destroy()
 }
 
-/** Completes the upload, and returns the offset from which it did. */
+/** Completes the upload, and returns the offset at which it resumed. */
 async function resume({ url, file }: Upload): Promise<number> {
   const outcomes: unknown[] = []
   for (const seconds of retryDelaysSeconds) {

@@ -1,4 +1,4 @@
-// Starts the services, and the three ways to them.
+// Starts the services, and the three paths ("ways") to them: direct, through nginx, and through Troop.
 import { writeFileSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
 // Uploads to Go's WebDAV server that are abandoned and then repeated (RFC 9110, 9.2.2). The server writes in
-// place, so a first try that arrives after the second one destroys the file.
+// place, so a first attempt that arrives after the second one destroys the file.
 import { randomBytes } from 'node:crypto'
 import { mkdtemp, readFile } from 'node:fs/promises'
 import { request } from 'node:http'

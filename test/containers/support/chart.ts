@@ -67,7 +67,7 @@ export class RenderedPod {
     return `http://${this.#address(port)}${path}`
   }
 
-  /** The address in the pod to which a port of a Service leads. */
+  /** The address in the pod to which a port of a Service routes. */
   behind(service: string, port: number): string {
     const { ports } = this.#object('Service', service).spec
     return this.#address(ports.find((one: Manifest) => one.port === port).targetPort)

@@ -30,7 +30,7 @@ const programs: Readonly<Record<string, string[]>> = {
   kong: [process.execPath, kongProgram],
 }
 
-/** A folder stands for the root of the container, and paths in variables are moved into it. */
+/** A folder acts as the root of the container, and paths in variables are moved into it. */
 export class ContainerNode {
   readonly #sandbox: Sandbox
   readonly #root: string
@@ -39,14 +39,17 @@ export class ContainerNode {
 
   /**
    * Resolves once the process runs. It ends with the sandbox.
-   * @param former  a container that has ended, and leaves its volumes to this one
+   * @param previous  a container that has ended, and leaves its volumes to this one
    */
   static async launch(
     sandbox: Sandbox,
     container: Container,
-    former?: ContainerNode,
+    previous?: ContainerNode,
   ): Promise<ContainerNode> {
-    const node = new ContainerNode(sandbox, former ? former.#root : await mkdtemp(join(sandbox.dir, 'root-')))
+    const node = new ContainerNode(
+      sandbox,
+      previous ? previous.#root : await mkdtemp(join(sandbox.dir, 'root-')),
+    )
     await node.#mount(container)
     await node.#spawn({ ...imageEnvironment(), ...container.env }, container.args)
     return node
@@ -57,7 +60,7 @@ export class ContainerNode {
     this.#root = root
   }
 
-  /** The place of a path of the container on this machine. */
+  /** The location of a container path on this machine. */
   place(path: string): string {
     return join(this.#root, path)
   }
@@ -72,7 +75,7 @@ export class ContainerNode {
   }
 
   /**
-   * Asks until the response has this status, as a probe does. Rejects if a started node does not listen
+   * Polls until the response has this status, as a probe does. Rejects if a started node does not listen
    * there.
    */
   async answers(url: string, status: number): Promise<void> {
@@ -84,7 +87,7 @@ export class ContainerNode {
     })
   }
 
-  /** Asks until the body matches. */
+  /** Polls until the body matches. */
   async shows(url: string, pattern: RegExp): Promise<void> {
     await this.#until(async () => pattern.test((await this.ask(url)).body))
   }

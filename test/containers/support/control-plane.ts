@@ -1,4 +1,4 @@
-// The real control plane of Kubernetes in the network of a sandbox, where its usual ports are free. It ends
+// The real control plane of Kubernetes in the network of a sandbox, where its default ports are free. It ends
 // with the sandbox.
 import { generateKeyPairSync } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
@@ -27,7 +27,7 @@ const startsMax = 5
 
 export class ControlPlane {
   readonly #sandbox: Sandbox
-  /** The last output of a server that has ended for good. */
+  /** The last output of a server that has exited and will not be restarted. */
   #failure: string | undefined
 
   static async start(sandbox: Sandbox): Promise<ControlPlane> {
@@ -60,7 +60,7 @@ export class ControlPlane {
     await this.kubectl('create', '--validate=false', '--filename', await writeJson(this.#sandbox.dir, object))
   }
 
-  /** Waits until `condition` holds. Rejects if a server has ended for good. */
+  /** Waits until `condition` holds. Rejects if a server has exited and will not be restarted. */
   async until(condition: () => Promise<boolean>): Promise<void> {
     const pause = () => {
       if (this.#failure) throw new Error(this.#failure)

@@ -1,4 +1,4 @@
-// Builds the Dockerfile with buildah, on a stand-in for `node:24-slim` that needs no image registry.
+// Builds the Dockerfile with buildah, on a substitute for `node:24-slim` that needs no image registry.
 import { mkdir, realpath, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { findProgram } from '../../support/programs/program.ts'

@@ -1,8 +1,8 @@
-// A stand-in for scheduler and kubelet. It runs no container: it reports new pods as ready, and removes
+// A fake scheduler and kubelet. It runs no container: it reports new pods as ready, and removes
 // terminating ones.
 import type { ControlPlane } from './control-plane.ts'
 
-/** A Service leads only to pods that are bound to a Node. */
+/** A Service routes only to pods that are bound to a Node. */
 const machine = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'machine' } }
 
 export class Kubelet {
@@ -20,7 +20,7 @@ export class Kubelet {
     this.#plane = plane
   }
 
-  /** Attends to the pods while `work` runs, and once more after its end. */
+  /** Updates the pods while `work` runs, and once more after its end. */
   async during(work: Promise<unknown>): Promise<void> {
     let hasEnded = false
     const outcome = work.finally(() => {

@@ -1,4 +1,4 @@
-// Leads from the network of a sandbox to the Postgres of the tests: a Unix socket is reachable from every
+// Forwards from the network of a sandbox to the Postgres of the tests: a Unix socket is reachable from every
 // network.
 import { once } from 'node:events'
 import { connect, createServer, type Server } from 'node:net'

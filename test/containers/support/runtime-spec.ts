@@ -1,4 +1,4 @@
-// Makes runc's config.json (OCI runtime specification 1.0) from the image's configuration and a service.
+// Builds runc's config.json (OCI runtime specification 1.0) from the image's configuration and a service.
 import { existsSync } from 'node:fs'
 import type { ImageConfig, Target } from './image-store.ts'
 
@@ -12,7 +12,7 @@ export interface Service {
   readonly command?: readonly string[]
   readonly readOnly?: boolean
   readonly tmpfs?: readonly string[]
-  /** Texts by path. Each file is mounted by itself, read-only. */
+  /** File contents by path. Each file is mounted by itself, read-only. */
   readonly files?: Readonly<Record<string, string>>
   /** Folders of `Engine.volume` by path. */
   readonly volumes?: Readonly<Record<string, string>>

@@ -1,4 +1,4 @@
-// The services beside a gateway, and the gateway's file. They use the Node and the Postgres of the image.
+// The services around a gateway, and the gateway's file. They use the Node and the Postgres of the image.
 import pg from 'pg'
 import type { Container } from './container.ts'
 import type { Engine } from './engine.ts'
@@ -17,7 +17,10 @@ consumers:
 `
 }
 
-/** It answers with the request's headers. A request for /hold is answered only after one for /release. */
+/**
+ * The backend responds with the request's headers. A request for /hold gets its response only after a request
+ * for /release.
+ */
 const backendProgram = `
   const released = Promise.withResolvers()
   http.createServer(async (request, response) => {

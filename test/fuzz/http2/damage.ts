@@ -1,6 +1,6 @@
 // Changes to fields and frames. Most make them invalid; the comparison does not need to know which.
 import type { Random } from '../../../src/base/random.ts'
-import { pick, whole } from '../../simulation/chance.ts'
+import { pick, randomInteger } from '../../simulation/chance.ts'
 import { frame, int32 } from '../../support/proxy/http2-frames.ts'
 import { type Field, oneIn } from './messages.ts'
 
@@ -30,8 +30,8 @@ const oddValues: Readonly<Record<string, readonly string[]>> = {
 const oddNumbers = [0, 1, 2, 3, 16_383, 2 ** 24, 2 ** 31 - 65_536, 2 ** 31 - 65_535, 2 ** 31 - 1, 2 ** 31]
 
 export function damageFields(random: Random, fields: readonly Field[]): Field[] {
-  const at = whole(random, fields.length)
-  const place = whole(random, fields.length + 1)
+  const at = randomInteger(random, fields.length)
+  const place = randomInteger(random, fields.length + 1)
   const [name, value] = fields[at] ?? ['x', '']
   const [oddName, choices] = pick(random, Object.entries(oddValues))
   const odd: Field = [oddName, pick(random, choices)]
@@ -49,12 +49,12 @@ export function damageFields(random: Random, fields: readonly Field[]): Field[] 
 }
 
 export function damageFrames(random: Random, frames: readonly Buffer[]): Buffer[] {
-  const at = whole(random, frames.length)
-  const place = whole(random, frames.length + 1)
+  const at = randomInteger(random, frames.length)
+  const place = randomInteger(random, frames.length + 1)
   const chosen = frames[at] as Buffer
   const withByte = (index: number, change: (byte: number) => number) =>
     frames.with(at, Buffer.from(chosen.with(index, change(chosen[index] as number))))
-  const flip = (byte: number) => byte ^ (1 << whole(random, 8))
+  const flip = (byte: number) => byte ^ (1 << randomInteger(random, 8))
   return pick(random, [
     () => frames.toSpliced(at, 1),
     () => frames.toSpliced(place, 0, chosen),
@@ -62,13 +62,13 @@ export function damageFrames(random: Random, frames: readonly Buffer[]): Buffer[
     () => frames.toSpliced(place, 0, oddFrame(random)),
     () => frames.toSpliced(place, 0, oddFrame(random)),
     () => frames.with(at, resized(random, chosen)),
-    // The type, the flags and the stream; then any place in the header and the pad length, and any place at
-    // all.
-    () => withByte(3, () => whole(random, 18)),
+    // The type, the flags and the stream; then any position in the header and the pad length, and any
+    // position at all.
+    () => withByte(3, () => randomInteger(random, 18)),
     () => withByte(4, flip),
-    () => withByte(8, () => whole(random, 10)),
-    () => withByte(whole(random, Math.min(10, chosen.length)), flip),
-    () => withByte(whole(random, chosen.length), flip),
+    () => withByte(8, () => randomInteger(random, 10)),
+    () => withByte(randomInteger(random, Math.min(10, chosen.length)), flip),
+    () => withByte(randomInteger(random, chosen.length), flip),
   ])()
 }
 
@@ -80,12 +80,12 @@ function oddFrame(random: Random): Buffer {
   const id = pick(random, [0, 0, 1, 1, 2, 3, 5, 99])
   const number = pick(random, oddNumbers)
   return pick(random, [
-    settingFrame(whole(random, 10), number),
+    settingFrame(randomInteger(random, 10), number),
     frame('windowUpdate', 0, id, int32(number)),
     frame('reset', 0, id, int32(number)),
     frame('priority', 0, id, Buffer.of(...int32(number), 0)),
     frame('goaway', 0, 0, Buffer.concat([int32(id), int32(number)])),
-    frame('data', whole(random, 16), id, Buffer.alloc(whole(random, 3), 1)),
+    frame('data', randomInteger(random, 16), id, Buffer.alloc(randomInteger(random, 3), 1)),
     frame('ping', 1, id, Buffer.alloc(8)),
   ])
 }
@@ -100,6 +100,6 @@ function resized(random: Random, bytes: Buffer): Buffer {
 }
 
 function withAnyByte(random: Random, text: string): string {
-  const at = whole(random, text.length + 1)
-  return text.slice(0, at) + String.fromCharCode(whole(random, 256)) + text.slice(at)
+  const at = randomInteger(random, text.length + 1)
+  return text.slice(0, at) + String.fromCharCode(randomInteger(random, 256)) + text.slice(at)
 }

@@ -5,7 +5,7 @@ import type { Http2Stream, ServerHttp2Stream, Settings } from 'node:http2'
 import type { Random } from '../../../src/base/random.ts'
 import { StreamError } from '../../../src/proxy/http2/errors.ts'
 import type { Stream } from '../../../src/proxy/http2/stream.ts'
-import { pick, whole } from '../../simulation/chance.ts'
+import { pick, randomInteger } from '../../simulation/chance.ts'
 import { cut, type Field, type Message, makeMessage, oneIn, type Role } from './messages.ts'
 import { NodePeer } from './node-peer.ts'
 import { fieldsOf, TroopPeer, withinTime } from './troop-peer.ts'
@@ -13,7 +13,7 @@ import { fieldsOf, TroopPeer, withinTime } from './troop-peer.ts'
 interface Exchange {
   readonly fromTroop: Message
   readonly fromNode: Message
-  /** Those that Troop has yet to write. */
+  /** The messages that Troop has yet to write. */
   readonly chunks: Buffer[]
   stream?: Stream
   awaitsDrain?: boolean
@@ -25,7 +25,7 @@ const eventfulRounds = 20
 /** Ten times as many as a dialogue needs. */
 const roundsMax = 2000
 
-/** Resolves with the outcomes to count, and rejects with a finding. */
+/** Resolves with the outcomes to count, and rejects with any discrepancy that it finds. */
 export async function tryDialogue(random: Random, role: Role): Promise<string[]> {
   await using dialogue = new Dialogue(random, role)
   return await dialogue.run()
@@ -117,7 +117,7 @@ class Dialogue {
   #settings(): Settings {
     return {
       headerTableSize: pick(this.#random, [0, 40, 200, 1000, 4096, 65_536]),
-      initialWindowSize: this.#windowBytes * (1 + whole(this.#random, 4)),
+      initialWindowSize: this.#windowBytes * (1 + randomInteger(this.#random, 4)),
     }
   }
 

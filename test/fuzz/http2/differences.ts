@@ -1,8 +1,10 @@
-// The listed reasons for which Troop may accept what node:http2 does not. Each run counts them by name.
+// The known reasons for which Troop may accept what node:http2 does not. Each run counts them by name.
 import { endHeaders, type Frame, types } from '../../support/proxy/http2-frames.ts'
 import type { Message, Role } from './messages.ts'
 
-/** A frame, and the error codes with which each side answered it, by stream. Stream 0 is the connection. */
+/**
+ * A frame, and the error codes with which each side responded to it, by stream. Stream 0 is the connection.
+ */
 export interface Step {
   readonly frame: Frame
   readonly troop: ReadonlyMap<number, number>
@@ -45,7 +47,7 @@ const reasons: Readonly<Record<string, (refusal: Refusal) => boolean>> = {
     frame.type === types.ping && frame.stream === 0 && frame.payload.length === 8 && frame.flags % 2 === 1,
 }
 
-/** Returns undefined for a finding. */
+/** Returns undefined if no known reason explains the difference. */
 export function reasonFor(difference: Difference): string | undefined {
   const { id, steps, theirs } = difference
   const at = steps.findIndex(({ node }) => node.has(0) || node.has(id))

@@ -5,7 +5,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Random } from '../../../src/base/random.ts'
 import { clientPreface } from '../../../src/proxy/http2/frames.ts'
-import { handshake, InputMaker } from './input-maker.ts'
+import { handshake, InputGenerator } from './input-maker.ts'
 import { cut, makeMessage, type Role } from './messages.ts'
 import { fieldsOf, TroopPeer, withinTime } from './troop-peer.ts'
 
@@ -14,15 +14,15 @@ const warmUpStreams = 2000
 const measuredStreams = 15_000
 
 /**
- * Compiled code and the thread's cache of field names vary by less. That finds a leak of 100 bytes for each
- * stream.
+ * Compiled code and the thread's cache of field names vary by less. This tolerance still detects a leak of
+ * 100 bytes for each stream.
  */
 const growthBytesMax = 1_500_000
 
-/** Returns the outcomes to count, and throws a finding. */
+/** Returns the outcomes to count, and throws if memory has grown. */
 export function tryGrowth(random: Random, role: Role): string[] {
   const troop = new TroopPeer(role)
-  const maker = new InputMaker(random, role)
+  const maker = new InputGenerator(random, role)
   const makeHead = (receiver: Role) => makeMessage(random, receiver, 0).heads.at(-1) ?? []
   if (role === 'server') troop.onEnd = (stream) => stream.writeHead(fieldsOf(makeHead('client')), true)
   troop.receive(Buffer.concat(role === 'server' ? [clientPreface, ...handshake] : handshake))

@@ -1,9 +1,9 @@
 // `npm run fuzz -- http2 --minutes 60`: compares Troop's HTTP/2 with node:http2 until the time is up or a
-// claim breaks. Default 5 minutes. Each case has a seed of its own, so `--seed N --cases 1` replays it.
+// check fails. Default 5 minutes. Each case has a seed of its own, so `--seed N --cases 1` replays it.
 import { inspect } from 'node:util'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { chanceFor, whole } from '../../simulation/chance.ts'
+import { randomFor, randomInteger } from '../../simulation/chance.ts'
 import { numberOf, toolArgs } from '../../support/tool-args.ts'
 import { tryDialogue } from './dialogue-trial.ts'
 import { tryGrowth } from './growth-trial.ts'
@@ -30,7 +30,7 @@ export async function fuzzHttp2(args: string[]): Promise<boolean> {
   })
   const option = (name: keyof typeof values) =>
     values[name] === undefined ? undefined : numberOf(usage, name, values[name])
-  const seed = option('seed') ?? whole(systemRandom, 2 ** 31)
+  const seed = option('seed') ?? randomInteger(systemRandom, 2 ** 31)
   const minutes = option('minutes') ?? (values.cases === undefined ? 5 : Infinity)
   const from = systemClock.monotonic()
   process.stdout.write(`from seed ${seed}\n`)
@@ -50,7 +50,7 @@ export async function fuzzHttp2(args: string[]): Promise<boolean> {
 }
 
 /**
- * Stops at the first finding.
+ * Stops at the first discrepancy.
  * @param end  in ms on the monotonic clock
  */
 export async function runCases(firstSeed: number, casesMax: number, end = Infinity): Promise<Report> {
@@ -68,7 +68,7 @@ export async function runCases(firstSeed: number, casesMax: number, end = Infini
 }
 
 async function runCase(seed: number): Promise<string[]> {
-  const random = chanceFor(seed, 'http2')
+  const random = randomFor(seed, 'http2')
   const trial = seed % growthEvery === 0 ? tryGrowth : seed % dialogueEvery === 0 ? tryDialogue : tryInput
   return trial(random, oneIn(random, 3) ? 'client' : 'server')
 }

@@ -1,10 +1,10 @@
-// All that a peer sends on one connection: interleaved messages, with any frames between them that RFC 9113
-// allows.
+// Generates everything that a peer sends on one connection: interleaved messages, with any frames between
+// them that RFC 9113 allows.
 import type { Random } from '../../../src/base/random.ts'
-import { pick, whole } from '../../simulation/chance.ts'
+import { pick, randomInteger } from '../../simulation/chance.ts'
 import { endHeaders, endStream, frame, int32 } from '../../support/proxy/http2-frames.ts'
-import { BlockMaker } from './block-maker.ts'
 import { damageFields, settingFrame } from './damage.ts'
+import { HeaderBlockGenerator } from './header-block-generator.ts'
 import { cut, type Field, type Message, makeMessage, oneIn, type Role } from './messages.ts'
 
 export const handshake = [frame('settings', 0, 0), frame('settings', 1, 0)]
@@ -16,18 +16,18 @@ const cancel = 8
 /** Leaves room in a frame for padding and a priority. */
 const pieceBytesMax = 16_384 - 256 - 5
 
-export class InputMaker {
+export class InputGenerator {
   readonly #random: Random
   readonly #receiver: Role
   readonly #isFaultDue: () => boolean
-  readonly #blocks: BlockMaker
+  readonly #blocks: HeaderBlockGenerator
 
-  /** @param faultShare  of the heads, bodies and header blocks that are damaged */
+  /** @param faultShare  the share of the heads, bodies and header blocks that are damaged */
   constructor(random: Random, receiver: Role, faultShare = 0) {
     this.#random = random
     this.#receiver = receiver
     this.#isFaultDue = () => random.fraction() < faultShare
-    this.#blocks = new BlockMaker(random, () => this.#isFaultDue() && oneIn(random, 3))
+    this.#blocks = new HeaderBlockGenerator(random, () => this.#isFaultDue() && oneIn(random, 3))
   }
 
   /** Returns the frames of these streams, and the messages that are not cancelled. */
@@ -51,7 +51,7 @@ export class InputMaker {
     return { frames, sent }
   }
 
-  /** Frames are made in the order of sending, since each header block changes the table. */
+  /** Frames are generated in the order of sending, since each header block changes the table. */
   #stepsOf(id: number, { heads, body, trailers }: Message): (() => Buffer[])[] {
     const sentBody =
       this.#isFaultDue() && oneIn(this.#random, 3) ? pick(this.#random, [`${body}x`, body.slice(1)]) : body
@@ -95,18 +95,18 @@ export class InputMaker {
   }
 
   #priority(id: number): Buffer {
-    return Buffer.of(...int32(pick(this.#random, [0, id + 2, 2 ** 31])), whole(this.#random, 256))
+    return Buffer.of(...int32(pick(this.#random, [0, id + 2, 2 ** 31])), randomInteger(this.#random, 256))
   }
 
   #controlFrame(id: number): Buffer {
     const random = this.#random
-    const unknownType = 0x20 + whole(random, 200)
+    const unknownType = 0x20 + randomInteger(random, 200)
     return pick(random, [
       frame('ping', 0, 0, Buffer.from(random.hex(4))),
       frame('priority', 0, id, this.#priority(id)),
-      frame('windowUpdate', 0, pick(random, [0, id]), int32(1 + whole(random, 1000))),
+      frame('windowUpdate', 0, pick(random, [0, id]), int32(1 + randomInteger(random, 1000))),
       settingFrame(pick(random, [1, 3, 4, 6, 99]), pick(random, [0, 100, 4096, 1_000_000])),
-      frame('data', whole(random, 256), pick(random, [0, id]), Buffer.from('unknown')).fill(
+      frame('data', randomInteger(random, 256), pick(random, [0, id]), Buffer.from('unknown')).fill(
         unknownType,
         3,
         4,

@@ -1,15 +1,15 @@
 // One valid or damaged stream of frames goes to Troop and to node:http2. Both get it frame by frame, so that
-// a late error cannot hide what they made of earlier frames. Troop then gets it again, cut at random places.
+// a late error cannot hide how they parsed earlier frames. Troop then gets it again, cut at random places.
 import assert from 'node:assert/strict'
 import type { ServerHttp2Stream } from 'node:http2'
 import { isDeepStrictEqual } from 'node:util'
 import type { Random } from '../../../src/base/random.ts'
 import { clientPreface } from '../../../src/proxy/http2/frames.ts'
-import { pick, whole } from '../../simulation/chance.ts'
+import { pick, randomInteger } from '../../simulation/chance.ts'
 import { type Frame, readFrames, types } from '../../support/proxy/http2-frames.ts'
 import { damageFrames } from './damage.ts'
 import { reasonFor, type Step } from './differences.ts'
-import { handshake, InputMaker } from './input-maker.ts'
+import { handshake, InputGenerator } from './input-maker.ts'
 import { cut, emptyMessage, type Message, oneIn, type Role } from './messages.ts'
 import { NodePeer } from './node-peer.ts'
 import { plainRequest, respond, TroopPeer, withinTime } from './troop-peer.ts'
@@ -17,7 +17,7 @@ import { plainRequest, respond, TroopPeer, withinTime } from './troop-peer.ts'
 interface Input {
   readonly role: Role
   readonly ids: readonly number[]
-  /** If so, later frames meet closed streams, and otherwise half-closed ones. */
+  /** If true, later frames meet closed streams, and otherwise half-closed ones. */
   readonly endsStreams: boolean
   readonly preface: Buffer
   readonly bytes: Buffer
@@ -25,7 +25,7 @@ interface Input {
   readonly sent: Map<number, Message> | undefined
 }
 
-/** Resolves with the outcomes to count, and rejects with a finding. */
+/** Resolves with the outcomes to count, and rejects with any discrepancy that it finds. */
 export async function tryInput(random: Random, role: Role): Promise<string[]> {
   const input = makeInput(random, role)
   const pieces = splitFrames(input.bytes)
@@ -41,8 +41,8 @@ export async function tryInput(random: Random, role: Role): Promise<string[]> {
   const node = await readByNode(input, pieces, troop.outputs.slice(1))
   if (input.sent) {
     assert.equal(error, undefined)
-    assert.deepEqual(wholeOf(messages), input.sent)
-    assert.deepEqual(wholeOf(node.messages), input.sent)
+    assert.deepEqual(completeMessagesOf(messages), input.sent)
+    assert.deepEqual(completeMessagesOf(node.messages), input.sent)
   }
   const kind = `${role === 'server' ? 'requests' : 'responses'} in ${input.sent ? 'valid' : 'damaged'} input`
   return [...new Set([...input.ids, ...messages.keys()])].map((id) => {
@@ -67,14 +67,14 @@ export async function tryInput(random: Random, role: Role): Promise<string[]> {
 
 function makeInput(random: Random, role: Role): Input {
   const damage = pick(random, ['none', 'messages', 'messages', 'frames', 'frames'])
-  const ids = Array.from({ length: 1 + whole(random, 5) }, (_, i) => 1 + 2 * i)
-  const maker = new InputMaker(random, role, damage === 'messages' ? 0.7 / ids.length : 0)
+  const ids = Array.from({ length: 1 + randomInteger(random, 5) }, (_, i) => 1 + 2 * i)
+  const maker = new InputGenerator(random, role, damage === 'messages' ? 0.7 / ids.length : 0)
   const made = maker.make(ids, oneIn(random, 10) ? 100_000 : 300)
   let frames = [...handshake, ...made.frames]
   for (let left = damage === 'frames' ? pick(random, [1, 1, 2, 3]) : 0; left > 0; left--)
     frames = damageFrames(random, frames)
   const preface = Buffer.from(role === 'server' ? clientPreface : [])
-  if (damage === 'frames' && oneIn(random, 100)) preface[whole(random, preface.length)] = 0
+  if (damage === 'frames' && oneIn(random, 100)) preface[randomInteger(random, preface.length)] = 0
   const sent = damage === 'none' ? made.sent : undefined
   return { role, ids, endsStreams: oneIn(random, 2), preface, bytes: Buffer.concat(frames), sent }
 }
@@ -131,7 +131,7 @@ async function readByNode(
   return { steps, messages: node.messages }
 }
 
-/** The gateway passes heads and data on at once, so the part of a message that breaks off counts too. */
+/** The gateway passes heads and data on at once, so the part of a truncated message counts too. */
 function isCovered(ours: Message, theirs: Message): boolean {
   if (ours.isWhole) return isDeepStrictEqual(ours, theirs)
   return (
@@ -140,7 +140,7 @@ function isCovered(ours: Message, theirs: Message): boolean {
   )
 }
 
-function wholeOf(messages: Map<number, Message>): Map<number, Message> {
+function completeMessagesOf(messages: Map<number, Message>): Map<number, Message> {
   return new Map([...messages].filter(([, { isWhole }]) => isWhole))
 }
 

@@ -1,6 +1,6 @@
 // Valid requests and responses, and the form in which readers report them.
 import type { Random } from '../../../src/base/random.ts'
-import { pick, whole } from '../../simulation/chance.ts'
+import { pick, randomInteger } from '../../simulation/chance.ts'
 
 export type Role = 'client' | 'server'
 export type Field = readonly [name: string, value: string]
@@ -28,7 +28,7 @@ const names = [
 ]
 const values = ['', '0', 'a=b', 'gzip, deflate', 'a \t b', 'caf\xe9', 'a value that often repeats']
 
-/** Around the steps of HPACK's integers, and up to more than its table holds. */
+/** Lengths around the size boundaries of HPACK's integers, and up to more than its table holds. */
 const valueLengths = [1, 5, 20, 20, 60, 126, 127, 128, 255, 900, 900, 4100]
 
 export function emptyMessage(): Message {
@@ -37,8 +37,11 @@ export function emptyMessage(): Message {
 
 /** Returns a message for `receiver`. */
 export function makeMessage(random: Random, receiver: Role, bodyBytesMax: number): Message {
-  const length = Math.min(bodyBytesMax, pick(random, [0, 0, 1, 10, 300, 16_384, whole(random, bodyBytesMax)]))
-  // With a prime period, a piece that is lost or out of order shows.
+  const length = Math.min(
+    bodyBytesMax,
+    pick(random, [0, 0, 1, 10, 300, 16_384, randomInteger(random, bodyBytesMax)]),
+  )
+  // With a prime period, a piece that is lost or out of order is detected.
   const body = Buffer.alloc(length, random.hex(61), 'hex').toString('latin1')
   const start = receiver === 'server' ? requestStart(random) : statusOf(random, ['200', '200', '404', '418'])
   const head = [...start, ...makeFields(random, 7)]
@@ -60,12 +63,14 @@ export function inOrder(fields: readonly Field[]): Field[] {
 }
 
 export function oneIn(random: Random, count: number): boolean {
-  return whole(random, count) === 0
+  return randomInteger(random, count) === 0
 }
 
 /** Returns up to `cutsMax + 1` pieces, of which some can be empty. */
 export function cut(random: Random, bytes: Buffer, cutsMax: number): Buffer[] {
-  const cuts = Array.from({ length: whole(random, cutsMax + 1) }, () => whole(random, bytes.length + 1))
+  const cuts = Array.from({ length: randomInteger(random, cutsMax + 1) }, () =>
+    randomInteger(random, bytes.length + 1),
+  )
   return [0, ...cuts.sort((a, b) => a - b)].map((from, i) => bytes.subarray(from, cuts[i]))
 }
 
@@ -87,14 +92,14 @@ function statusOf(random: Random, statuses: readonly string[]): Field[] {
 }
 
 function makeFields(random: Random, below: number): Field[] {
-  return Array.from({ length: whole(random, below) }, () => [
+  return Array.from({ length: randomInteger(random, below) }, () => [
     oneIn(random, 5) ? `x-${random.hex(4)}` : pick(random, names),
     oneIn(random, 2) ? pick(random, values) : makeValue(random),
   ])
 }
 
 function makeValue(random: Random): string {
-  const anyByte = () => 0x21 + whole(random, 0x100 - 0x21)
+  const anyByte = () => 0x21 + randomInteger(random, 0x100 - 0x21)
   const pattern = oneIn(random, 2) ? random.hex(8) : Buffer.from(Array.from({ length: 16 }, anyByte))
   return Buffer.alloc(pick(random, valueLengths), pattern).toString('latin1').replaceAll('\x7f', '!')
 }

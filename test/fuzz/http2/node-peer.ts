@@ -56,8 +56,8 @@ export class NodePeer {
   }
 
   /**
-   * Resolves when there is no more. node:http2 takes a turn of the event loop to begin a write, and one to
-   * finish it.
+   * Resolves when there is no more output. node:http2 takes one event loop iteration to begin a write, and
+   * one to finish it.
    */
   async takeOutput(): Promise<Buffer> {
     for (let count = -1; count < this.#output.length; ) {
@@ -93,7 +93,7 @@ export class NodePeer {
   }
 }
 
-/** Troop removes the blanks around a value. node:http2 can only keep them, or drop the field. */
+/** Troop removes the whitespace around a value. node:http2 can only keep them, or drop the field. */
 function trimmed(raw: readonly string[]): Field[] {
   return pairsOf(raw).map(([name, value]) => [name, value.replace(/^[ \t]+|[ \t]+$/g, '')])
 }

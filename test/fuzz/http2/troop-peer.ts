@@ -19,7 +19,7 @@ export const plainRequest: readonly Field[] = [
 
 export class TroopPeer {
   readonly session: Session
-  /** By stream. Requests that `readHead` refuses are left out. */
+  /** By stream. Requests that `readHead` rejects are left out. */
   readonly messages = new Map<number, Message>()
   /** Streams that were not reported as closed. */
   readonly open = new Set<Stream>()
@@ -57,8 +57,8 @@ export class TroopPeer {
   }
 
   /**
-   * Overwrites the input afterwards, as the next read would. A second passes, so that the budget plays no
-   * part.
+   * Overwrites the input afterwards, as the next read would. A second passes, so that the flood protection
+   * budget has no effect.
    */
   receive(bytes: Buffer): void {
     const lent = Buffer.from(bytes)

@@ -1,15 +1,15 @@
-// Whether what the fast lane takes is what the ordinary one takes, and the same to both: method, target,
-// fields, where the body ends, and whether another request may follow.
+// Checks that the ordinary parser (node:http) accepts every request that the fast parser accepts, and that
+// both agree on the method, target, fields, end of the body, and whether another request may follow.
 import type { Random } from '../../../src/base/random.ts'
 import { type FastHead, FastRequestParser } from '../../../src/proxy/inbound/fast-head.ts'
 import { validateHead } from '../../../src/proxy/inbound/head-validation.ts'
 import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
 import { pick } from '../../simulation/chance.ts'
-import { HeadMaker } from './head-maker.ts'
+import { HeadGenerator } from './head-generator.ts'
 import { OrdinaryParser, type OrdinaryReading, type OrdinaryRequest } from './ordinary-parser.ts'
 
 export interface Disagreement {
-  /** As it was given to both. */
+  /** The request head that both parsers were given. */
   readonly head: Buffer
   readonly fast: FastHead
   readonly ordinary: OrdinaryReading
@@ -17,19 +17,19 @@ export interface Disagreement {
 
 export interface ComparisonReport {
   readonly cases: number
-  /** Of which the fast lane took so many. */
+  /** The number of cases that the fast parser accepted. */
   readonly taken: number
   readonly disagreements: readonly Disagreement[]
-  /** Heads of which something was made that nothing was made of before. */
+  /** The heads that produced a parse result that had not been seen before. */
   readonly novel: readonly Buffer[]
 }
 
 export interface ComparisonOptions {
   readonly cases: number
   readonly random: Random
-  /** To begin with. */
+  /** The initial heads. */
   readonly corpus: readonly Buffer[]
-  /** Takes the fast lane's place, to see that a fault in it would be found. */
+  /** Replaces the fast parser, to check that a bug in it would be found. */
   readonly reader?: Pick<FastRequestParser, 'read'>
 }
 
@@ -38,16 +38,18 @@ interface Taken {
   readonly fast: FastHead
 }
 
-/** Made and compared at once. */
+/** The number of heads that are generated and compared in one batch. */
 const roundCases = 1000
-/** Of the heads that the fast lane leaves, how many are shown to the ordinary one, to find what is new. */
+/**
+ * How many of the heads that the fast parser declines go to the ordinary parser, to find new parse results.
+ */
 const leftPerRound = 10
-/** Bodies that are longer are not sent to their end. */
+/** Longer bodies are not sent completely. */
 const bodyBytesMax = 1000
-/** Ends each stream: where it begins is where the one before it ended. */
+/** A marker request at the end of each stream. Its start shows where the previous request ended. */
 const last = 'GET /last HTTP/1.1\r\nHost: last\r\n\r\n'
 
-/** Resolves at the first round in which they disagree, else when all cases were tried. */
+/** Resolves after the first round in which the parsers disagree, or when all cases have been tried. */
 export async function compare({
   cases,
   random,
@@ -57,7 +59,7 @@ export async function compare({
   const fast = reader ?? new FastRequestParser(defaultLimits)
   const parser = new OrdinaryParser()
   const kept = [...corpus]
-  const maker = new HeadMaker(random, kept)
+  const maker = new HeadGenerator(random, kept)
   const signatures = new Set<string>()
   const novel: Buffer[] = []
   const note = (signature: string, head: Buffer, isKnown = false) => {
@@ -90,7 +92,7 @@ export async function compare({
 }
 
 async function disagreementsOf(parser: OrdinaryParser, all: readonly Taken[]): Promise<Disagreement[]> {
-  // One whose connection ends with it, or whose body does not end, has a connection of its own.
+  // A request that closes its connection, or whose body is incomplete, gets its own connection.
   const alone = all.filter(({ fast }) => !fast.keepsAlive || fast.bodyBytes > bodyBytesMax)
   const together = all.filter((one) => !alone.includes(one))
   const [inOne, ...each] = await parser.read([streamOf(together), ...alone.map((one) => streamOf([one]))])
@@ -109,7 +111,7 @@ function streamOf(all: readonly Taken[]): Buffer {
   return Buffer.concat(isEndless ? parts : [...parts, Buffer.from(last)])
 }
 
-/** Looks like a request, so that what is taken for the next one is seen. */
+/** The body looks like a request, so that it shows if a parser mistakes it for the next request. */
 function bodyOf({ bodyBytes }: FastHead): Buffer {
   return Buffer.alloc(Math.min(bodyBytes, bodyBytesMax), 'GET /body HTTP/1.1\r\nHost: body\r\n\r\n')
 }
@@ -144,7 +146,7 @@ function isSameRequest(fast: FastHead, ordinary: OrdinaryRequest): boolean {
   )
 }
 
-/** What is of one shape is not new. */
+/** Summarizes a parse result. Heads with the same summary do not count as new. */
 function shapeOf({ method, headers, bodyBytes, keepsAlive }: FastHead): string {
   const rawHeaders = headers.raw()
   const text = rawHeaders.join('\n')

@@ -1,5 +1,5 @@
-// Heads that are worth keeping: of each something else was made than of all before it. One on a line of
-// corpus.txt, as a JSON text with a char for each byte.
+// The fuzzer's corpus: request heads that each produced a new parse result. corpus.txt has one per line, as a
+// JSON string with one character for each byte.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
@@ -11,10 +11,10 @@ export function readCorpus(): Buffer[] {
 }
 
 export function writeCorpus(heads: readonly Buffer[]): void {
-  writeFileSync(path, heads.map((head) => `${written(head)}\n`).join(''))
+  writeFileSync(path, heads.map((head) => `${corpusLineOf(head)}\n`).join(''))
 }
 
-/** As it stands in the file. */
-export function written(head: Buffer): string {
+/** Formats a head as a line of corpus.txt. */
+export function corpusLineOf(head: Buffer): string {
   return JSON.stringify(head.toString('latin1'))
 }

@@ -1,19 +1,19 @@
-// Whether a request is the same to the gateway, said over HTTP/2 or to the ordinary lane: method, path,
-// query, fields and body. What the ordinary lane refuses is refused here, too, and so is what RFC 9113
-// forbids.
+// Checks that the gateway sees the same request (method, path, query, fields and body) over HTTP/2 as through
+// the ordinary HTTP/1.1 parser, node:http. HTTP/2 must reject whatever that parser rejects, and whatever RFC
+// 9113 forbids.
 import type { Random } from '../../../src/base/random.ts'
 import { Headers } from '../../../src/proxy/http/headers.ts'
 import { parseTarget } from '../../../src/proxy/http/url.ts'
 import { isHost, validateHead } from '../../../src/proxy/inbound/head-validation.ts'
 import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
-import { pick, whole } from '../../simulation/chance.ts'
+import { pick, randomInteger } from '../../simulation/chance.ts'
 import { pairsOf } from '../../support/proxy/raw-http.ts'
-import { HeadMaker } from './head-maker.ts'
+import { HeadGenerator } from './head-generator.ts'
 import { type Http2Form, Http2Reader, type Http2Reading, type Http2Request } from './http2-reader.ts'
 import { OrdinaryParser, type OrdinaryRequest } from './ordinary-parser.ts'
 
 export interface Http2Disagreement {
-  /** As it was given to the ordinary lane. */
+  /** The head that the ordinary parser was given. */
   readonly head: Buffer
   readonly ordinary: OrdinaryRequest
   readonly form: Http2Form
@@ -22,9 +22,9 @@ export interface Http2Disagreement {
 
 export interface Http2Report {
   readonly cases: number
-  /** Heads that both took. */
+  /** The number of heads that both protocols accepted. */
   readonly compared: number
-  /** Forms that must not be taken. */
+  /** The number of HTTP/2 requests that had to be rejected. */
   readonly refused: number
   readonly disagreements: readonly Http2Disagreement[]
 }
@@ -32,39 +32,39 @@ export interface Http2Report {
 export interface Http2ComparisonOptions {
   readonly cases: number
   readonly random: Random
-  /** Heads to begin with. */
+  /** The initial heads. */
   readonly corpus: readonly Buffer[]
 }
 
-/** Of a form: `undefined` for one that must not be taken. */
-interface Claim extends Omit<Http2Disagreement, 'http2'> {
+/** The expected result of an HTTP/2 request: `undefined` if it must be rejected. */
+interface Expectation extends Omit<Http2Disagreement, 'http2'> {
   readonly expected: Seen | undefined
 }
 
-/** What routing and plugins go by. */
+/** The parts of a request that routing and plugins use. */
 interface Seen {
   readonly method: string
   readonly path: string
   readonly query: string | undefined
-  /** `host` first. */
+  /** The header fields, with `host` first. */
   readonly rawHeaders: readonly string[]
   readonly hasBody: boolean
-  /** Undefined unless all of it has come. */
+  /** Undefined unless the whole body has arrived. */
   readonly body: Buffer | undefined
 }
 
 type Field = readonly [name: string, value: string]
 
-/** Made and compared at once. */
+/** The number of heads that are generated and compared in one batch. */
 const roundCases = 200
-/** Behind each head: a body in one chunk, then bytes for a body that is counted. */
+/** Follows each head: a body in one chunk, and then bytes for a body with a Content-Length. */
 const behind = Buffer.from(`5\r\nhello\r\n0\r\n\r\n${'x'.repeat(1000)}`)
 /** RFC 9113, 8.2.2. */
 const ofOneConnection = ['connection', 'keep-alive', 'proxy-connection', 'transfer-encoding', 'upgrade']
 
-/** Resolves at the first round in which they disagree, else when all cases were tried. */
+/** Resolves after the first round in which the protocols disagree, or when all cases have been tried. */
 export async function compareHttp2({ cases, random, corpus }: Http2ComparisonOptions): Promise<Http2Report> {
-  const maker = new HeadMaker(random, corpus)
+  const maker = new HeadGenerator(random, corpus)
   const parser = new OrdinaryParser()
   const reader = new Http2Reader()
   let tried = 0
@@ -76,7 +76,7 @@ export async function compareHttp2({ cases, random, corpus }: Http2ComparisonOpt
     tried += heads.length
     const readings = await parser.read(heads.map((head) => Buffer.concat([head, behind])))
     const claims = readings.flatMap(({ requests: [first] }, i) =>
-      first ? claimsOf(random, heads[i] as Buffer, first) : [],
+      first ? expectationsOf(random, heads[i] as Buffer, first) : [],
     )
     const made = await reader.read(claims.map(({ form }) => form))
     compared += claims.filter(({ expected }) => expected !== undefined).length
@@ -90,17 +90,17 @@ export async function compareHttp2({ cases, random, corpus }: Http2ComparisonOpt
   return { cases: tried, compared, refused, disagreements }
 }
 
-/** What a head, as the ordinary lane has read it, has to be over HTTP/2. */
-function claimsOf(random: Random, head: Buffer, ordinary: OrdinaryRequest): Claim[] {
+/** Returns the expected HTTP/2 results for a head, given how the ordinary parser has read it. */
+function expectationsOf(random: Random, head: Buffer, ordinary: OrdinaryRequest): Expectation[] {
   const { event, method, target: url, httpVersion, rawHeaders } = ordinary
-  // Over HTTP/2 there is neither 1.0 nor, for us, another protocol to go on with.
+  // HTTP/2 has no equivalent of HTTP/1.0, and Troop supports no protocol upgrade over it.
   if (httpVersion !== '1.1' || event === 'upgrade') return []
   const isInChunks = rawHeaders.some((name, i) => i % 2 === 0 && /^transfer-encoding$/i.test(name))
-  // Chunks that are none have no likeness there.
+  // Malformed chunks have no equivalent in HTTP/2.
   if (isInChunks && !ordinary.isWhole) return []
   const form = formOf(random, ordinary)
   const fault = validateHead({ method, url, httpVersion, rawHeaders: [...rawHeaders] }, defaultLimits)
-  if (fault) return isSharedFault(fault, form, url) ? [{ head, ordinary, form, expected: undefined }] : []
+  if (fault) return isSharedError(fault, form, url) ? [{ head, ordinary, form, expected: undefined }] : []
   const expected = seenBy(ordinary)
   const forbidden = forbiddenForm(random, form)
   return [
@@ -109,18 +109,21 @@ function claimsOf(random: Random, head: Buffer, ordinary: OrdinaryRequest): Clai
   ]
 }
 
-/** Others are of the form of HTTP/1.1, or of sizes that differ a little. */
-function isSharedFault(fault: string, form: Http2Form, target: string): boolean {
-  // A target in absolute form names a host, whatever `Host` says; over HTTP/2 it can say nothing else.
-  if (fault === 'host') return target.startsWith('/') && !saysOneHost(form)
+/**
+ * True for errors that HTTP/2 must report too. The others concern HTTP/1.1 syntax, or size limits that differ
+ * slightly.
+ */
+function isSharedError(fault: string, form: Http2Form, target: string): boolean {
+  // A target in absolute form sets the host, whatever `Host` contains. Over HTTP/2, the two cannot differ.
+  if (fault === 'host') return target.startsWith('/') && !hasSingleHost(form)
   return ['method', 'target', 'expectation'].includes(fault)
 }
 
 /**
- * Twice the same one, which is refused over HTTP/1.1 alone, or beside another field that is none and so left
- * out.
+ * True if the host is repeated with the same value, which only HTTP/1.1 rejects, or if the other host field
+ * is invalid and therefore omitted.
  */
-function saysOneHost({ fields }: Http2Form): boolean {
+function hasSingleHost({ fields }: Http2Form): boolean {
   const hosts = pairsOf(fields).filter(([name]) => name === 'host' || name === ':authority')
   const told = hosts.filter(([name, value]) => name !== 'host' || isHost(value))
   return (
@@ -129,7 +132,7 @@ function saysOneHost({ fields }: Http2Form): boolean {
 }
 
 function isAsExpected(expected: Seen | undefined, request: Http2Request | undefined): boolean {
-  // What breaks off is not passed on at all when it comes at once.
+  // A truncated request is not passed on at all if it arrives in one piece.
   if (expected && expected.body === undefined && !request) return true
   const seen = request && seenOf(request)
   return JSON.stringify(seen) === JSON.stringify(expected)
@@ -137,10 +140,13 @@ function isAsExpected(expected: Seen | undefined, request: Http2Request | undefi
 
 function seenBy({ isWhole, body, hasBody, rawHeaders, ...request }: OrdinaryRequest): Seen | undefined {
   const seen = seenOf({ ...request, rawHeaders, hasBody, body: isWhole ? body : undefined })
-  return seen && { ...seen, rawHeaders: sayable(pairsOf(seen.rawHeaders)).flat() }
+  return seen && { ...seen, rawHeaders: toHttp2Fields(pairsOf(seen.rawHeaders)).flat() }
 }
 
-/** As the resolver begins; undefined for a target that it has no use for. */
+/**
+ * Parses the target as the route resolver does first. Returns undefined for a target that the resolver cannot
+ * use.
+ */
 function seenOf({ method, target, rawHeaders, hasBody, body }: Http2Request): Seen | undefined {
   const told = parseTarget(target)
   if (!told) return undefined
@@ -149,8 +155,10 @@ function seenOf({ method, target, rawHeaders, hasBody, body }: Http2Request): Se
   return { method, path: told.path, query: told.query, rawHeaders: headers.raw(), hasBody, body }
 }
 
-/** Fields as HTTP/2 has them, `host` first, and those cookies as one that are one there. */
-function sayable(fields: readonly Field[]): Field[] {
+/**
+ * Normalizes fields to their HTTP/2 form: `host` comes first, and cookies are merged as HTTP/2 merges them.
+ */
+function toHttp2Fields(fields: readonly Field[]): Field[] {
   const lower = fields.map(([name, value]): Field => [name.toLowerCase(), value])
   const cookie = lower.flatMap(([name, value]) => (name === 'cookie' ? [value] : [])).join('; ')
   const firstCookie = lower.find(([name]) => name === 'cookie')
@@ -165,10 +173,10 @@ function sayable(fields: readonly Field[]): Field[] {
   return [...hosts, ...kept.map((field): Field => (field === firstCookie ? ['cookie', cookie] : field))]
 }
 
-/** The same request as a client, or a proxy before us, would say it. */
+/** Returns the same request as an HTTP/2 client, or a proxy in front of Troop, would send it. */
 function formOf(random: Random, { method, target, rawHeaders, hasBody, body }: OrdinaryRequest): Http2Form {
   const absolute = /^(https?):\/\/([^/?#]+)(.*)$/is.exec(target)
-  const [[, host] = [], ...others] = sayable(pairsOf(rawHeaders)).filter(([name]) => name === 'host')
+  const [[, host] = [], ...others] = toHttp2Fields(pairsOf(rawHeaders)).filter(([name]) => name === 'host')
   const authority = absolute?.[2] ?? host
   const rest = absolute?.[3] ?? target
   const path = absolute && !rest.startsWith('/') ? `/${rest}` : rest
@@ -177,29 +185,29 @@ function formOf(random: Random, { method, target, rawHeaders, hasBody, body }: O
     [':scheme', pick(random, ['https', 'http'])],
     [':path', path],
   ]
-  const fields = sayable(pairsOf(rawHeaders))
+  const fields = toHttp2Fields(pairsOf(rawHeaders))
     .filter(([name]) => name !== 'host')
     .flatMap(crumbs)
   if (!absolute) for (const field of others) put(random, fields, field)
   if (authority !== undefined) {
-    const how = whole(random, 4)
+    const how = randomInteger(random, 4)
     if (how > 0) put(random, pseudo, [':authority', authority])
-    // It may be there as well, or instead (RFC 9113, 8.3.1).
+    // `host` may accompany `:authority`, or replace it (RFC 9113, 8.3.1).
     if (how < 2) put(random, fields, ['host', how === 0 ? authority : authority.toUpperCase()])
   }
   return { fields: [...pseudo, ...fields].flat(), body: hasBody ? body : null }
 }
 
-/** RFC 9113, 8.2.3. */
+/** Splits a cookie header into several fields (RFC 9113, 8.2.3). */
 function crumbs([name, value]: Field): Field[] {
   return name === 'cookie' ? value.split('; ').map((crumb) => [name, crumb]) : [[name, value]]
 }
 
 function put(random: Random, fields: Field[], field: Field): void {
-  fields.splice(whole(random, fields.length + 1), 0, field)
+  fields.splice(randomInteger(random, fields.length + 1), 0, field)
 }
 
-/** One thing about it that may not be. */
+/** Returns the request with one forbidden property. */
 function forbiddenForm(random: Random, { fields, body }: Http2Form): Http2Form {
   const all = pairsOf(fields)
   const pseudo: Field[] = all.filter(([name]) => name.startsWith(':'))
@@ -225,7 +233,7 @@ const offences: readonly Offence[] = [
     pseudo.splice(at, 1)
   },
   (random, pseudo, others) => {
-    const [moved] = pseudo.splice(whole(random, pseudo.length), 1)
+    const [moved] = pseudo.splice(randomInteger(random, pseudo.length), 1)
     others.push(['x', ''], moved as Field)
   },
   (random, pseudo) => {

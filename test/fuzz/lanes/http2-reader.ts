@@ -1,4 +1,5 @@
-// What the lane of HTTP/2 makes of requests, said frame by frame on connections in memory.
+// Sends requests frame by frame to Troop's HTTP/2 parser, on in-memory connections, and reports how they are
+// parsed.
 import type { Socket } from 'node:net'
 import { duplexPair } from 'node:stream'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -15,17 +16,17 @@ import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
 import { counterCount, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { endHeaders, endStream, FrameClient, fields, frame } from '../../support/proxy/http2-frames.ts'
 
-/** A request as it is said. */
+/** A request as it is sent on the wire. */
 export interface Http2Form {
-  /** Names and values in turn, in this order. */
+  /** Alternating names and values, in the order of sending. */
   readonly fields: readonly string[]
-  /** Null: the head is all. */
+  /** Null for a request without a body. */
   readonly body: Buffer | null
 }
 
-/** What came of it. */
+/** The result of parsing a request. */
 export interface Http2Reading {
-  /** Undefined: nothing was passed on. */
+  /** Undefined if no request was passed on. */
   readonly request: Http2Request | undefined
   /** As `FrameClient.fate`. */
   readonly fate: string
@@ -36,25 +37,25 @@ export interface Http2Request {
   readonly target: string
   readonly rawHeaders: readonly string[]
   readonly hasBody: boolean
-  /** Undefined unless all of it has come. */
+  /** Undefined unless the whole body has arrived. */
   readonly body: Buffer | undefined
 }
 
-/** More would be taken for a flood: 100 frames that are not as they have to be end a connection. */
+/** More would count as a flood, since 100 invalid frames close a connection. */
 const resetsMax = 50
-/** Longer heads go on in other frames. */
+/** Longer heads continue in CONTINUATION frames. */
 const frameBytes = 16_384
 
 interface Line {
   readonly client: FrameClient
-  /** Of the request after this. */
+  /** The stream id of the next request. */
   stream: number
   resets: number
   close(): void
 }
 
 export class Http2Reader {
-  /** Each has one request at a time, and a number by which that is known. */
+  /** Each connection carries one request at a time, and has a number that identifies it. */
   readonly #lines: Line[] = []
   readonly #made = new Map<number, Http2Request>()
   readonly #lane = new Http2Connections({
@@ -75,7 +76,7 @@ export class Http2Reader {
     onRejected() {},
   })
 
-  /** All at once. */
+  /** Sends all requests concurrently. */
   read(forms: readonly Http2Form[]): Promise<Http2Reading[]> {
     return Promise.all(forms.map((form, number) => this.#read(form, number)))
   }

@@ -1,12 +1,12 @@
-// `npm run fuzz -- lanes --cases 10000000 [--seed 1] [--grow]`: heads without end, each read by the fast
-// lane, and what that takes by node:http as well. With --grow, what was new is added to the corpus. A tenth
-// as many are said over HTTP/2, too.
+// `npm run fuzz -- lanes --cases 10000000 [--seed 1] [--grow]`: generates request heads for the fast parser
+// ("lane"), and gives each head that it accepts to node:http as well. With --grow, heads with new results are
+// added to the corpus. A tenth as many heads are also sent over HTTP/2.
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { seededRandom, whole } from '../../simulation/chance.ts'
+import { randomInteger, seededRandom } from '../../simulation/chance.ts'
 import { numberOf, toolArgs } from '../../support/tool-args.ts'
 import { compare, type Disagreement } from './comparison.ts'
-import { readCorpus, writeCorpus, written } from './corpus.ts'
+import { corpusLineOf, readCorpus, writeCorpus } from './corpus.ts'
 import { compareHttp2, type Http2Disagreement } from './http2-comparison.ts'
 
 const usage = 'npm run fuzz -- lanes [--cases N] [--seed N] [--grow]'
@@ -20,7 +20,8 @@ export async function compareLanes(args: readonly string[]): Promise<boolean> {
       grow: { type: 'boolean', default: false },
     },
   })
-  const seed = values.seed === undefined ? whole(systemRandom, 2 ** 32) : numberOf(usage, 'seed', values.seed)
+  const seed =
+    values.seed === undefined ? randomInteger(systemRandom, 2 ** 32) : numberOf(usage, 'seed', values.seed)
   const corpus = readCorpus()
   const from = systemClock.monotonic()
   const cases = numberOf(usage, 'cases', values.cases)
@@ -43,17 +44,21 @@ export async function compareLanes(args: readonly string[]): Promise<boolean> {
 }
 
 export function disagreementText({ head, fast, ordinary }: Disagreement): string {
-  return [written(head), `  fast: ${JSON.stringify(fast)}`, `  ordinary: ${JSON.stringify(ordinary)}`].join(
-    '\n',
-  )
+  return [
+    corpusLineOf(head),
+    `  fast: ${JSON.stringify(fast)}`,
+    `  ordinary: ${JSON.stringify(ordinary)}`,
+  ].join('\n')
 }
 
 export function http2DisagreementText({ head, ordinary, form, http2 }: Http2Disagreement): string {
   const told = { 'ordinary lane': ordinary, 'said over HTTP/2': form, 'HTTP/2': http2 }
-  return [written(head), ...Object.entries(told).map(([who, what]) => `  ${who}: ${text(what)}`)].join('\n')
+  return [corpusLineOf(head), ...Object.entries(told).map(([who, what]) => `  ${who}: ${text(what)}`)].join(
+    '\n',
+  )
 }
 
-/** Bodies as text, each byte a char. */
+/** Formats a value for printing. Bodies become strings with one character for each byte. */
 function text(value: unknown): string {
   return JSON.stringify(value, function (this: Record<string, unknown>, key, given: unknown) {
     const own = this[key]

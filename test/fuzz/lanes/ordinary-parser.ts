@@ -1,5 +1,5 @@
-// What node:http makes of bytes, as strict as the ordinary lane has it: a server that listens nowhere, on
-// connections in memory.
+// Parses bytes with node:http, with the same strictness as Troop's ordinary (not fast) parser path. The
+// server has no listener, and uses in-memory connections.
 import http, { type IncomingMessage, type Server } from 'node:http'
 import { Duplex } from 'node:stream'
 import { codeOf } from '../../../src/base/errors.ts'
@@ -9,7 +9,7 @@ import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
 
 export interface OrdinaryRequest {
   /**
-   * Which of the events tells of it: `request` for all but those that expect something, or want another
+   * The server event that reported the request: `request`, unless it has an Expect header or requests another
    * protocol.
    */
   readonly event: string
@@ -17,19 +17,19 @@ export interface OrdinaryRequest {
   readonly target: string
   readonly httpVersion: string
   readonly rawHeaders: readonly string[]
-  /** Whether the connection could carry another. */
+  /** True if the connection could carry another request. */
   readonly keepsAlive: boolean
-  /** Whether there is one to be read. */
+  /** True if the request has a body. */
   readonly hasBody: boolean
-  /** As far as it has come. */
+  /** The part of the body that has arrived. */
   readonly body: Buffer
-  /** Whether all of it has. */
+  /** True if the whole body has arrived. */
   readonly isWhole: boolean
 }
 
 export interface OrdinaryReading {
   readonly requests: readonly OrdinaryRequest[]
-  /** Code and reason of why no more was read; undefined: more might come. */
+  /** The error code and reason that stopped parsing. Undefined if the parser would accept more input. */
   readonly error: string | undefined
 }
 
@@ -64,7 +64,7 @@ export class OrdinaryParser {
     })
   }
 
-  /** Each of `streams` as all that comes on a connection of its own. */
+  /** Parses each of `streams` as the complete input of a separate connection. */
   async read(streams: readonly Buffer[]): Promise<OrdinaryReading[]> {
     const all = streams.map((bytes) => {
       const memory = new Memory()
@@ -73,7 +73,7 @@ export class OrdinaryParser {
       memory.push(bytes)
       return memory
     })
-    // All is read by then: nothing but ticks lies between the bytes and their parser.
+    // Everything is parsed by then, since only ticks separate the bytes from their parser.
     await new Promise((resolve) => setImmediate(resolve))
     return all.map((memory) => {
       const requests = memory.messages.map((one) => requestOf(one))

@@ -1,8 +1,8 @@
-// Each situation in which one mechanism alone stands between what goes wrong and what would be served.
+// Scenarios in which a single mechanism is all that prevents a stale response.
 import { scenario } from './scenario.ts'
 
 describe('simulated cluster with one remaining safeguard', () => {
-  it('stays correct if a worker receives a value and its change in one turn', () =>
+  it('stays correct if a worker receives a value and its change in one event loop iteration', () =>
     scenario(3, ({ strike, run }) => {
       strike('busy worker')
       run(1000)
@@ -26,7 +26,7 @@ describe('simulated cluster with one remaining safeguard', () => {
       run(5000)
     }))
 
-  it('finds another history with the same position by heartbeat @slow', () =>
+  it('detects a diverged history with the same position by heartbeat @slow', () =>
     scenario(3, ({ strike, run }) => {
       strike('unheard failover', 0.5)
       run(5000)

@@ -1,6 +1,6 @@
 // A data plane, n3, falls behind its control planes, n1 and n2, which then restart and lose the datastore.
 import { expect } from 'chai'
-import { askForEverything, cutFromNodes, Ends } from '../ambush-steps.ts'
+import { askForEverything, cutFromNodes, FaultCleanups } from '../ambush-steps.ts'
 import { cutOff } from '../copy-faults.ts'
 import type { CopySettings, SimulatedNode } from '../node.ts'
 import { hasPhantom } from '../phantom-row.ts'
@@ -15,14 +15,14 @@ const copy: CopySettings = {
   machinesWithout: 0,
 }
 
-function withDataPlane(play: (scenario: Scenario, ends: Ends) => void) {
+function withDataPlane(play: (scenario: Scenario, ends: FaultCleanups) => void) {
   return scenario(
     { controlPlanes: 2, dataPlanes: 1 },
     (played) => {
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       ends.add(played.world.disturb())
       ends.add(played.world.breakLinks())
-      played.world.workload.rest(Number.POSITIVE_INFINITY)
+      played.world.workload.pauseWrites(Number.POSITIVE_INFINITY)
       play(played, ends)
       ends.call()
     },
@@ -36,10 +36,10 @@ function start({ world, run }: Scenario, { host, directory, process }: Simulated
   run(2000)
 }
 
-/** The control planes have neither the events nor the digests of the changes that this makes. */
-function moveOnAndFail(play: Scenario, ends: Ends): void {
-  const { world, node, changePast, run } = play
-  changePast(2)
+/** The control planes have neither the events nor the digests of the changes that this function writes. */
+function moveOnAndFail(play: Scenario, ends: FaultCleanups): void {
+  const { world, node, changeInDatastore, run } = play
+  changeInDatastore(2)
   run(1500)
   for (const number of [1, 2]) start(play, node(number))
   for (const number of [1, 2]) cutOff(world, node(number), ends)
@@ -47,10 +47,10 @@ function moveOnAndFail(play: Scenario, ends: Ends): void {
 }
 
 describe('a simulated data plane that is behind during an outage @slow', () => {
-  it('takes a snapshot while it serves, and restarts from it', () =>
+  it('loads a snapshot from a control plane while it serves, and restarts from it', () =>
     withDataPlane((play, ends) => {
       const { world, node, run } = play
-      const cut = new Ends()
+      const cut = new FaultCleanups()
       cutFromNodes(world, node(3).host, cut)
       moveOnAndFail(play, ends)
       cut.call()
@@ -67,12 +67,12 @@ describe('a simulated data plane that is behind during an outage @slow', () => {
       expect(world.marks.counts.get('request: 503')).to.equal(undefined)
     }))
 
-  it('knows that its history is that of a restarted control plane which is one transaction ahead', () =>
+  it('recognises that it shares its history with a restarted control plane that is one transaction ahead', () =>
     withDataPlane((play, ends) => {
-      const { world, node, run, changePast } = play
+      const { world, node, run, changeInDatastore } = play
       cutFromNodes(world, node(3).host, ends)
       const { applied } = node(3)
-      changePast(2)
+      changeInDatastore(2)
       run(1500)
       cutOff(world, node(1), ends)
       start(play, node(1))
@@ -93,7 +93,7 @@ describe('a simulated data plane that is behind during an outage @slow', () => {
       expect(offer).to.include({ isSameHistory: true })
     }))
 
-  it('catches up before it serves, and gets a sponsor, if it has left', () =>
+  it('catches up before it serves, and gets a sponsor, if it had left the cluster', () =>
     withDataPlane((play, ends) => {
       const { world, node, run } = play
       const former = node(3)
@@ -106,7 +106,7 @@ describe('a simulated data plane that is behind during an outage @slow', () => {
       expect(node(3).agent.sponsoredStart?.sponsorName).to.be.a('string')
     }))
 
-  it('serves its own copy under its own name if no snapshot can be made, and reports why', () =>
+  it('serves its own copy under its own name if no snapshot can be created, and reports why', () =>
     withDataPlane((play, ends) => {
       const { node, run } = play
       const former = node(3)
@@ -123,13 +123,13 @@ describe('a simulated data plane that is behind during an outage @slow', () => {
 
   it('keeps a change that is newer than the history of a control plane at a higher position', () =>
     withDataPlane((play, ends) => {
-      const { world, node, run, changePast, strike } = play
-      const [cut, apart] = [new Ends(), new Ends()]
+      const { world, node, run, changeInDatastore, strike } = play
+      const [cut, apart] = [new FaultCleanups(), new FaultCleanups()]
       cutFromNodes(world, node(2).host, apart)
       cutFromNodes(world, node(3).host, cut)
       cutOff(world, node(2), cut)
       const fork = world.datastore.head.position
-      for (let i = 0; i < 20; i++) changePast(1)
+      for (let i = 0; i < 20; i++) changeInDatastore(1)
       run(1500)
       // The failover loses the last six of the remaining changes. Only the disk of n1 still has all twenty.
       const lost = node(1)
@@ -139,7 +139,7 @@ describe('a simulated data plane that is behind during an outage @slow', () => {
       run(200)
       endFailover()
       for (const end of [cut, apart]) end.call()
-      changePast(1)
+      changeInDatastore(1)
       world.scheduler.runUntil(() => node(3).applied.position > fork, 20_000, 10)
       run(1500)
       const { applied } = node(3)

@@ -1,6 +1,6 @@
 // A control plane, n1, and a data plane with a local copy, n2, which restarts.
 import { expect } from 'chai'
-import { askForEverything, cutFromNodes, Ends } from '../ambush-steps.ts'
+import { askForEverything, cutFromNodes, FaultCleanups } from '../ambush-steps.ts'
 import type { CopySettings, NodeSettings } from '../node.ts'
 import { type Scenario, scenario } from './scenario.ts'
 
@@ -29,13 +29,14 @@ function restart({ world, node }: Scenario, meanwhile = () => {}): void {
 }
 
 /**
- * Lets the link fall silent as soon as `isDue`, until the node has noticed. Returns the call that mends it.
+ * Makes the link silent as soon as `isDue`, until the node has noticed. Returns the call that repairs the
+ * link.
  */
 function silenceWhen({ world, node, run }: Scenario, isDue: () => boolean): () => void {
   expect(world.scheduler.runUntil(isDue, 10_000, 0.05)).not.to.equal(undefined)
-  // Requests that demand the newest position would get 503.
-  world.workload.rest(Number.POSITIVE_INFINITY)
-  const ends = new Ends()
+  // Requests that require the newest position would get 503.
+  world.workload.pauseWrites(Number.POSITIVE_INFINITY)
+  const ends = new FaultCleanups()
   ends.add(world.disturb())
   cutFromNodes(world, node(2).host, ends)
   run(silenceMs)
@@ -52,9 +53,9 @@ function expectServing({ world, node, run }: Scenario): void {
 describe('a simulated data plane that restarts', () => {
   it('catches up before it serves, and keeps its copy @slow', () =>
     withDataPlane((play) => {
-      const { world, node, changePast, run } = play
+      const { world, node, changeInDatastore, run } = play
       const id = node(2).agent.copy?.completeId
-      restart(play, () => changePast(3))
+      restart(play, () => changeInDatastore(3))
       world.scheduler.runUntil(() => node(2).serves(), 1000, 1)
       expect(node(2).applied.position).to.equal(world.datastore.head.position)
       run(2000)
@@ -68,11 +69,11 @@ describe('a simulated data plane that restarts', () => {
     'before the answer to its registration': ({ world }: Scenario, before: number) =>
       world.datastore.head.position > before,
   })) {
-    it(`serves if its link fails ${moment}, and is counted under its name when that returns @slow`, () =>
+    it(`serves if its link fails ${moment}, and is counted under its name when the link returns @slow`, () =>
       withDataPlane((play) => {
-        const { world, node, change, changePast, run } = play
+        const { world, node, change, changeInDatastore, run } = play
         const { name } = node(2)
-        restart(play, () => changePast(1))
+        restart(play, () => changeInDatastore(1))
         const before = world.datastore.head.position
         const mend = silenceWhen(play, () => isDue(play, before))
         expectServing(play)
@@ -126,11 +127,11 @@ describe('a simulated data plane that restarts', () => {
 
   it('fills a new copy if the log no longer has its position @slow', () =>
     withDataPlane((play) => {
-      const { world, node, changePast, run } = play
+      const { world, node, changeInDatastore, run } = play
       const id = node(2).agent.copy?.completeId
       restart(play, () => {
-        changePast(1)
-        changePast(1)
+        changeInDatastore(1)
+        changeInDatastore(1)
         world.datastore.cutOff(world.datastore.head.position)
       })
       run(3000)

@@ -7,7 +7,7 @@ import { type Scenario, scenario } from './scenario.ts'
 const size = { controlPlanes: 2, dataPlanes: 3 }
 const complete = { applied: 5, of: 5, lagging: [] }
 
-/** Returns the carrier of a data plane, and the other control plane. */
+/** Returns the control plane that a data plane is linked to, and the other control plane. */
 function controlPlanesOf({ node }: Scenario, { dataPlane }: SimulatedNode): [SimulatedNode, SimulatedNode] {
   return dataPlane?.uplink.carrier === node(1).name ? [node(1), node(2)] : [node(2), node(1)]
 }
@@ -17,7 +17,7 @@ function statusOn({ agent }: SimulatedNode, other: SimulatedNode): string | unde
 }
 
 describe('simulated cluster with data planes', () => {
-  it('counts them in a write by either control plane, and asks each of them once', () =>
+  it('counts the data planes in a write through either control plane, and queries each of them once', () =>
     scenario(size, ({ world, node, change, run }) => {
       const writes = [change(node(1)), change(node(2))]
       let replies: ReadonlyMap<string, NodeReply> | undefined
@@ -31,18 +31,18 @@ describe('simulated cluster with data planes', () => {
       expect(replies).to.deep.equal(new Map(world.nodes.map(({ name }) => [name, { value: {} }])))
     }))
 
-  it('tells them of a change that no node pushes, long before their next poll @slow', () =>
+  it('notifies data planes of a change that no node pushes, long before their next poll @slow', () =>
     scenario(
       size,
-      ({ world, changePast, run }) => {
-        changePast(1)
+      ({ world, changeInDatastore, run }) => {
+        changeInDatastore(1)
         run(300)
         for (const node of world.nodes) expect(node.applied.position).to.equal(world.datastore.head.position)
       },
       { heartbeatIntervalMs: 8000 },
     ))
 
-  it('names one that is cut off, stops waiting once its link has ended, and counts it when it returns @slow', () =>
+  it('reports a cut-off data plane as lagging, stops waiting once its link has closed, and counts it when it returns @slow', () =>
     scenario(size, ({ node, change, run, strike }) => {
       const mend = strike('one-way partition', 0.5)
       const named = { applied: 4, of: 5, lagging: [node(3).name] }
@@ -64,7 +64,7 @@ describe('simulated cluster with data planes', () => {
       expect(later.answer).to.deep.equal(complete)
     }))
 
-  it('names none of them in the writes during which their carrier quits @slow', () =>
+  it('reports no data plane as lagging in the writes during which their control plane quits @slow', () =>
     scenario(size, (play) => {
       const { world, node, change, run, strike } = play
       const [carrier, other] = controlPlanesOf(play, node(3))
@@ -81,7 +81,7 @@ describe('simulated cluster with data planes', () => {
         expect([[], [name]]).to.deep.include((answer as typeof complete).lagging)
     }))
 
-  it('moves one whose carrier lacks Postgres, and keeps its link while all lack it @slow', () =>
+  it('moves a data plane whose control plane lacks Postgres, and keeps its link while all control planes lack Postgres @slow', () =>
     scenario(size, (play) => {
       const { world, node, run, strike } = play
       const [carrier, other] = controlPlanesOf(play, node(3))
@@ -99,7 +99,7 @@ describe('simulated cluster with data planes', () => {
       expect(world.marks.counts.get('said: linked to a control plane')).to.equal(links)
     }))
 
-  it('gives them no key of the mesh, and leaves them out of its rotation @slow', () =>
+  it('gives data planes no mesh key, and leaves them out of its rotation @slow', () =>
     scenario(size, ({ world, node, run }) => {
       let holders: unknown
       void node(1)
@@ -117,7 +117,7 @@ describe('simulated cluster with data planes', () => {
       })
     }))
 
-  it('refuses a copy of one that still runs @slow', () =>
+  it('rejects a clone of a data plane that still runs @slow', () =>
     scenario(size, ({ world, node, strike, run }) => {
       const { life } = node(5)
       strike('clone', 0.99)

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { CopySettings, NodeSettings } from '../node.ts'
 import { hostOf } from '../plan.ts'
-import { questionOf } from '../request.ts'
+import { requestOf } from '../request.ts'
 import { type Scenario, scenario } from './scenario.ts'
 
 const copy: CopySettings = {
@@ -14,12 +14,12 @@ const copy: CopySettings = {
   machinesWithout: 0,
 }
 
-/** The draw that picks n2. */
+/** The random number that picks n2. */
 const second = 0.99
 
 function statusOf({ node, run }: Scenario, number: number, path: string): number {
   let answer = ''
-  node(number).ask(0, questionOf(path, 'k0'), (given) => {
+  node(number).ask(0, requestOf(path, 'k0'), (given) => {
     answer = given
   })
   run(1000)
@@ -40,14 +40,14 @@ for (const [role, size] of [
     const inFleet = (settings: Partial<NodeSettings>, play: (scenario: Scenario) => void) =>
       scenario(size, play, { copy, ...settings })
 
-    it('is named by writes while it is cut off and its clone runs on another host name', () =>
+    it('is reported as lagging by writes while it is cut off and its clone runs on another host name', () =>
       inFleet({}, (fleet) => {
         fleet.strike('clone on another host name', second, 0)
         fleet.run(4000)
         expect(write(fleet)).to.deep.include({ applied: 2, of: 3, lagging: [fleet.node(2).name] })
       }))
 
-    it('does not start after it has missed a rotation, until it gets the key', () =>
+    it('does not start after it has missed a key rotation, until it gets the key', () =>
       inFleet({ isSealed: true }, (fleet) => {
         const giveKey = fleet.strike('rotation missed', second, 0)
         fleet.run(6000)
@@ -58,7 +58,7 @@ for (const [role, size] of [
         expect(write(fleet)).to.include({ applied: 2, of: 2 })
       }))
 
-    it('refuses requests after it was cut off during the first activation, until it gets the key', () =>
+    it('rejects requests after it was cut off during the first key activation, until it gets the key', () =>
       inFleet({}, (fleet) => {
         const giveKey = fleet.strike('rotation missed', second, 0.9)
         fleet.run(12_000)
@@ -68,7 +68,7 @@ for (const [role, size] of [
         expect(statusOf(fleet, 2, '/a0')).to.equal(200)
       }))
 
-    it('closes only the routes of a plugin that it lacks, and acknowledges writes', () =>
+    it('blocks only the routes of a plugin that it lacks, and acknowledges writes', () =>
       inFleet(
         { hasRoutes: true, missingPlugin: { host: hostOf(1), name: 'request-termination' } },
         (fleet) => {
@@ -82,11 +82,11 @@ for (const [role, size] of [
     it('follows the log with thousands of rows and a filled cache', () =>
       inFleet(
         { hasRoutes: true, isLarge: true, cacheBytes: 10_000_000 },
-        ({ world, node, changePast, run }) => {
+        ({ world, node, changeInDatastore, run }) => {
           const { catalog, copy: rows } = node(2).agent
           expect(rows?.rows).to.be.above(3000)
           expect(catalog.counters.entries).to.be.above(800)
-          changePast(3)
+          changeInDatastore(3)
           run(1000)
           expect(node(2).applied.digest).to.equal(world.datastore.head.digest)
         },

@@ -1,19 +1,19 @@
 import { expect } from 'chai'
-import { questionOf } from '../request.ts'
+import { requestOf } from '../request.ts'
 import { scenario } from './scenario.ts'
 
 describe('simulated cluster whose datastore has lost its newest changes', () => {
-  it('drops and reports a change that was lost while its commit was on the way back', () =>
-    scenario(3, ({ world, node, change, changePast, strike, run }) => {
+  it('drops and reports a change that was lost while the response to its commit was in transit', () =>
+    scenario(3, ({ world, node, change, changeInDatastore, strike, run }) => {
       const { position } = node(3).applied
-      // The writer hears late of what it has written.
+      // The writer gets the response to its commit late.
       const slow = world.network.slow('10.0.0.200', '10.0.0.3', 150)
       const told = change(node(3))
       world.scheduler.runUntil(() => world.datastore.head.position > position, 500, 1)
       const end = strike('tail lost', 0)
       world.scheduler.runUntil(() => told.answer !== undefined, 300, 1)
       end()
-      changePast(3)
+      changeInDatastore(3)
       run(1500)
       slow()
       run(4000)
@@ -26,9 +26,9 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
     }))
 
   it('serves no lost change of a writer that has skipped its position @slow', () =>
-    scenario(3, ({ world, node, change, changePast, strike, run }) => {
+    scenario(3, ({ world, node, change, changeInDatastore, strike, run }) => {
       const { position } = node(3).applied
-      // The writer hears of what it has written last of all; what it had applied before is not lost.
+      // The writer gets the response to its commit last. The changes that it had applied before are not lost.
       const slow = world.network.slow('10.0.0.200', '10.0.0.3', 3000)
       const unheard = ['10.0.0.1', '10.0.0.2'].map((peer) => world.network.cut(peer, '10.0.0.3'))
       const told = change(node(3))
@@ -37,16 +37,16 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       slow()
       for (const end of unheard) end()
       strike('tail lost', 0)()
-      // More than is applied event by event.
-      changePast(90)
+      // More changes than a node applies event by event.
+      changeInDatastore(90)
       run(5000)
       expect(node(3).agent.follower.counts().loads).to.deep.equal({ start: 1, 'too-big': 1 })
       expect(told.answer).to.include({ applied: 0, of: 3 })
     }))
 
   it('accepts writes, although only the oldest kept event remains @slow', () =>
-    scenario(3, ({ node, change, changePast, strike, run }) => {
-      changePast(3)
+    scenario(3, ({ node, change, changeInDatastore, strike, run }) => {
+      changeInDatastore(3)
       run(1000)
       strike('log cut off', 0)()
       strike('tail lost', 0)()
@@ -57,23 +57,23 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
     }))
 
   it('does not mix a page of the log with pushed changes that were lost @slow', () =>
-    scenario(3, ({ world, node, change, changePast, run }) => {
+    scenario(3, ({ world, node, change, changeInDatastore, run }) => {
       const { network, datastore, scheduler, oracle } = world
       const before = node(3).applied.position
       const held = network.cut('10.0.0.1', '10.0.0.3')
       const unheard = network.cut('10.0.0.200', '10.0.0.3')
       change(node(1), 1000)
       scheduler.runUntil(() => node(1).applied.position > before, 500, 1)
-      // The push leaves once the commit is answered, and must arrive before any node learns of the loss.
+      // The push leaves once the commit has returned, and must arrive before any node detects the loss.
       run(60)
       const unaware = ['10.0.0.1', '10.0.0.2'].map((host) => network.cut('10.0.0.200', host))
       datastore.loseTail(before)
       oracle.forgetWrites()
-      changePast(1)
-      changePast(1)
-      // Somebody asks for what it has not got, so it reads the log; the page is on its way while the push
-      // comes.
-      world.ask(node(3), 0, questionOf('/a0', undefined, before + 2))
+      changeInDatastore(1)
+      changeInDatastore(1)
+      // A client requests a position that the node lacks, so the node reads the log. The page is in transit
+      // when the push arrives.
+      world.ask(node(3), 0, requestOf('/a0', undefined, before + 2))
       run(50)
       held()
       scheduler.runUntil(() => node(3).applied.position > before, 500, 1)
@@ -98,7 +98,7 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       scheduler.runUntil(() => node(3)?.serves() === true, 2000, 1)
       const { name, life } = node(3)
       expect(life).to.equal(before + 1)
-      // Its registration is lost, nobody reaches it, and a copy of it registers at the same position.
+      // The node's registration is lost, the node is unreachable, and a clone registers at the same position.
       const apart = (one: string, others: readonly string[]) =>
         others.flatMap((other) => [network.cut(one, other), network.cut(other, one)])
       const cuts = [
@@ -122,7 +122,7 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
     }))
 
   it('follows the datastore, although members still have the lost changes @slow', async () => {
-    // Whether a node meets one that knows of them, before it has found out itself, is a matter of
+    // Whether a node meets a member with the lost changes before it detects the loss itself depends on
     // milliseconds.
     for (const downMs of [450, 560]) {
       await scenario(
@@ -130,7 +130,7 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
         ({ node, change, strike, run }) => {
           change(node(1))
           run(100)
-          // It comes back as a join, on which the others prove what they hold.
+          // The node comes back with a join, which makes the others revalidate their caches.
           strike('force leave', 0.4, 0)
           run(1150)
           const end = strike('tail lost', 0.35)

@@ -1,6 +1,6 @@
 // The schedules that break simpler designs of the local copy, and the restarts that the copy exists for.
 import { expect } from 'chai'
-import { askForEverything, cutFromNodes, Ends } from '../ambush-steps.ts'
+import { askForEverything, cutFromNodes, FaultCleanups } from '../ambush-steps.ts'
 import { cutOff, losePower } from '../copy-faults.ts'
 import type { Disk } from '../disk.ts'
 import type { CopySettings, SimulatedNode } from '../node.ts'
@@ -16,7 +16,7 @@ const copy: CopySettings = {
   machinesWithout: 0,
 }
 
-/** The draw by which a restart is a kill, a power loss or a stop. */
+/** The random number that makes a restart a kill, a power loss or a stop. */
 const restarts = { kill: 0, 'power loss': 0.5, stop: 0.9 }
 
 function withCopies(
@@ -52,7 +52,7 @@ describe('simulated cluster with local copies', () => {
       expect(world.marks.counts.get('said: the start from the local copy is completed')).to.equal(3)
     }))
 
-  it('answers from the copy after a purge, whatever error the datastore gives', () =>
+  it('serves from the copy after a purge, whatever error the datastore gives', () =>
     withCopies(({ world, node, run }) => {
       const endDisturbance = world.disturb()
       world.server.errorPart = 1
@@ -73,13 +73,13 @@ describe('simulated cluster with local copies', () => {
       expect(disk.peek('copy')).to.not.equal(undefined)
     }))
 
-  it('does not start from the copy with on_stale: refuse, even with `always`', () =>
+  it('does not start from the copy with on_stale: reject, even with `always`', () =>
     scenario(
       3,
       (playing) => {
         const ends = rebootAlone(playing)
         playing.run(3000)
-        expect(playing.node(1).obstacle).to.equal('cluster.on_stale is refuse')
+        expect(playing.node(1).startBlocker).to.equal('cluster.on_stale is refuse')
         ends.call()
       },
       { copy: { ...copy, start: 'always' }, onStale: 'refuse', maxStalenessMs: 3000 },
@@ -100,7 +100,7 @@ describe('simulated cluster with local copies', () => {
       [1, 'its own'],
       [2, "another node's"],
     ] as const) {
-      it(`names a node in ${whose} write if the receipt can be neither written nor voided (${trouble}) @slow`, () =>
+      it(`reports a node as lagging in ${whose} write if its receipt can be neither written nor invalidated (${trouble}) @slow`, () =>
         withCopies((parts) => {
           const { node, change, strike, run } = parts
           const mend = strike(trouble)
@@ -115,7 +115,7 @@ describe('simulated cluster with local copies', () => {
     }
   }
 
-  it('acknowledges with a full disk, and does not start from the discarded copy @slow', () =>
+  it('acknowledges writes with a full disk, and does not start from the discarded copy @slow', () =>
     withCopies((parts) => {
       const { node, change, strike, run } = parts
       const mend = strike('disk full')
@@ -129,9 +129,9 @@ describe('simulated cluster with local copies', () => {
       call()
     }))
 
-  it('acknowledges while the copy lags, and then starts only with the events of other nodes @slow', () =>
+  it('acknowledges writes while the copy lags, and then starts only with the events of other nodes @slow', () =>
     withCopies(({ world, node, change, strike, run }) => {
-      const [ends, alone] = [new Ends(), new Ends()]
+      const [ends, alone] = [new FaultCleanups(), new FaultCleanups()]
       const mend = strike('copy busy')
       const told = change(node(2))
       run(200)
@@ -142,7 +142,7 @@ describe('simulated cluster with local copies', () => {
       mend()
       run(2000)
       expect(node(1).serves()).to.equal(false)
-      expect(node(1).obstacle).to.match(/is missing changes/)
+      expect(node(1).startBlocker).to.match(/is missing changes/)
       alone.call()
       run(8000)
       expect(isResumed(node(1))).to.equal(true)
@@ -156,7 +156,7 @@ describe('simulated cluster with local copies', () => {
       expect(node(1).label).to.equal('n1.2')
       run(51_000)
       expect(node(1).serves()).to.equal(false)
-      expect(node(1).obstacle).to.match(/longer than cluster.ttl_on_failure/)
+      expect(node(1).startBlocker).to.match(/longer than cluster.ttl_on_failure/)
     }))
 
   it('starts after the ttl with `always` @slow', () =>
@@ -170,13 +170,13 @@ describe('simulated cluster with local copies', () => {
       { start: 'always' },
     ))
 
-  it('does not start after a leave whose answer was lost @slow', () =>
+  it('does not start after a leave whose response was lost @slow', () =>
     withCopies(({ node, strike, run }) => {
       strike('leave unanswered', 0, 0.9)
       run(2000)
       expect(node(1).serves()).to.equal(false)
       // The power loss can tear a later write of the receipt.
-      expect(node(1).obstacle).to.match(/has left|did not leave a complete copy/)
+      expect(node(1).startBlocker).to.match(/has left|did not leave a complete copy/)
     }))
 
   it('sends no leave if the disk cannot remove the lease @slow', () =>
@@ -187,10 +187,10 @@ describe('simulated cluster with local copies', () => {
       expect(world.datastore.nodes.get(name)?.status).to.equal('alive')
     }))
 
-  it('does not start a node that has learnt that it was forced out @slow', () =>
+  it('does not start a node that has detected that it was forced out @slow', () =>
     withCopies((parts) => {
       const { world, node, change, run } = parts
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       cutOff(world, node(1), ends)
       void node(2).agent.cluster.forceLeave(node(1).name)
       run(100)
@@ -198,7 +198,7 @@ describe('simulated cluster with local copies', () => {
       run(2000)
       ends.add(rebootAlone(parts).call)
       run(2000)
-      expect(node(1).obstacle).to.match(/was removed/)
+      expect(node(1).startBlocker).to.match(/was removed/)
       ends.call()
     }))
 
@@ -207,7 +207,7 @@ describe('simulated cluster with local copies', () => {
       strike('clone in a partition', 0)
       run(2000)
       expect(node(4).serves()).to.equal(false)
-      expect(node(4).obstacle).to.match(/address has changed/)
+      expect(node(4).startBlocker).to.match(/address has changed/)
     }))
 
   it('does not refill the cache from a wrong row of the copy after a purge @slow', () =>
@@ -218,7 +218,7 @@ describe('simulated cluster with local copies', () => {
         askForEverything(world)
         run(1000)
         expect(node(1).agent.copy?.status.differences).to.equal(1)
-        // The copy is asked first again.
+        // Lookups go to the copy first again.
         node(1).agent.catalog.purgeAll()
         run(1000)
         askForEverything(world)
@@ -233,8 +233,8 @@ function isResumed(node: SimulatedNode): boolean {
 }
 
 /** The first node loses power, and starts with neither the datastore nor other nodes. */
-function rebootAlone({ world, node }: Scenario): Ends {
-  const ends = new Ends()
+function rebootAlone({ world, node }: Scenario): FaultCleanups {
+  const ends = new FaultCleanups()
   cutOff(world, node(1), ends)
   cutFromNodes(world, node(1).host, ends)
   losePower(world, node(1))

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { cutFromDatastore, Ends, isolate } from '../ambush-steps.ts'
+import { cutFromDatastore, FaultCleanups, isolate } from '../ambush-steps.ts'
 import type { World } from '../world.ts'
 import { type Scenario, scenario } from './scenario.ts'
 
@@ -14,9 +14,9 @@ function addNode({ world, run }: Scenario) {
   return { added, before }
 }
 
-/** Returns the call that ends the cut. */
+/** Returns the call that ends the partition. */
 function cutOff(world: World, host: string, cut = isolate): () => void {
-  const ends = new Ends()
+  const ends = new FaultCleanups()
   ends.add(world.disturb([host]))
   cut(world, host, ends)
   return ends.call
@@ -48,7 +48,7 @@ describe('simulated cluster whose datastore has lost a registration', () => {
       expect(world.datastore.nodes.has(name)).to.equal(false)
     }))
 
-  it('does not undo a force-leave by a node that learns of the failover later', () =>
+  it('does not undo a force-leave through a node that detects the failover later', () =>
     scenario(2, (play) => {
       const { world, node, change, run } = play
       const { added, before } = addNode(play)
@@ -96,9 +96,9 @@ describe('simulated cluster whose datastore has lost a registration', () => {
 
   it('keeps the newer registration of a node, although its generation is lower', () =>
     scenario(1, (play) => {
-      const { world, node, changePast, run } = play
+      const { world, node, changeInDatastore, run } = play
       const { position } = world.datastore.head
-      changePast(10)
+      changeInDatastore(10)
       const { added } = addNode(play)
       const { name, life } = added
       const mend = cutOff(world, node(1).host)

@@ -1,6 +1,6 @@
 // The first of three nodes restarts while the datastore is up.
 import { expect } from 'chai'
-import { askForEverything, cutFromNodes, Ends } from '../ambush-steps.ts'
+import { askForEverything, cutFromNodes, FaultCleanups } from '../ambush-steps.ts'
 import { cutOff, restart } from '../copy-faults.ts'
 import type { Disk } from '../disk.ts'
 import { type CopySettings, cloneOf } from '../node.ts'
@@ -16,7 +16,7 @@ const copy: CopySettings = {
   machinesWithout: 0,
 }
 
-/** The draw by which a restart is a kill, a power loss or a stop. */
+/** The random number that makes a restart a kill, a power loss or a stop. */
 const restarts = { kill: 0, 'power loss': 0.5, stop: 0.9 }
 
 const withCopies = (play: (scenario: Scenario) => void) => scenario(3, play, { copy })
@@ -29,17 +29,17 @@ function restartFirst({ world, node }: Scenario, how: number, meanwhile = () => 
   runUntil(world, () => node(1) !== undefined && node(1) !== former)
 }
 
-function runUntil({ scheduler }: Scenario['world'], isSo: () => boolean): void {
-  expect(scheduler.runUntil(isSo, 10_000, 0.05)).not.to.equal(undefined)
+function runUntil({ scheduler }: Scenario['world'], condition: () => boolean): void {
+  expect(scheduler.runUntil(condition, 10_000, 0.05)).not.to.equal(undefined)
 }
 
 describe('a simulated node that restarts with the datastore', () => {
   for (const [kind, how] of Object.entries(restarts)) {
     it(`keeps its copy after a ${kind}, and catches up before it serves`, () =>
       withCopies((play) => {
-        const { world, node, change, changePast, run } = play
+        const { world, node, change, changeInDatastore, run } = play
         const id = node(1).agent.copy?.completeId
-        restartFirst(play, how, () => changePast(3))
+        restartFirst(play, how, () => changeInDatastore(3))
         runUntil(world, () => node(1).serves())
         expect(node(1).applied.position).to.equal(world.datastore.head.position)
         run(2000)
@@ -73,9 +73,9 @@ describe('a simulated node that restarts with the datastore', () => {
   ] as const) {
     it(`${serves ? 'serves' : 'waits'} after a ${kind} if the datastore fails just after the registration @slow`, () =>
       withCopies((play) => {
-        const { world, node, changePast, run } = play
-        const ends = new Ends()
-        restartFirst(play, restarts[kind], () => changePast(1))
+        const { world, node, changeInDatastore, run } = play
+        const ends = new FaultCleanups()
+        restartFirst(play, restarts[kind], () => changeInDatastore(1))
         runUntil(world, () => node(1).life > 0)
         cutOff(world, node(1), ends)
         cutFromNodes(world, node(1).host, ends)
@@ -90,7 +90,7 @@ describe('a simulated node that restarts with the datastore', () => {
 
   it('keeps the copy of a clone, but not its lease @slow', () =>
     withCopies(({ world, node, change, run }) => {
-      const ends = new Ends()
+      const ends = new FaultCleanups()
       const [directory, id] = [cloneOf(node(1).directory), node(1).agent.copy?.completeId]
       change(node(2))
       run(300)
@@ -108,10 +108,10 @@ describe('a simulated node that restarts with the datastore', () => {
 
   it('fills a new copy if the log no longer has its position', () =>
     withCopies((play) => {
-      const { world, node, changePast, run } = play
+      const { world, node, changeInDatastore, run } = play
       const id = node(1).agent.copy?.completeId
       restartFirst(play, restarts.kill, () => {
-        for (const rows of [1, 1]) changePast(rows)
+        for (const rows of [1, 1]) changeInDatastore(rows)
         world.datastore.cutOff(world.datastore.head.position)
       })
       run(3000)

@@ -1,4 +1,4 @@
-// A datastore that answers but must not be used, and the way back from it.
+// A datastore that responds but must not be used, and the recovery from that.
 import { expect } from 'chai'
 import { askForEverything } from '../ambush-steps.ts'
 import { losePower } from '../copy-faults.ts'
@@ -14,9 +14,9 @@ const copy: CopySettings = {
   machinesWithout: 0,
 }
 
-/** The draw by which a restart is a kill, a power loss or a stop. */
+/** The random number that makes a restart a kill, a power loss or a stop. */
 const restarts = { kill: 0, 'power loss': 0.5, stop: 0.9 }
-/** The draw by which all nodes restart. */
+/** The random number that makes all nodes restart. */
 const all = 0.9
 
 function withCopies(play: (scenario: Scenario) => void): Promise<void> {
@@ -27,7 +27,7 @@ describe('simulated cluster with an unusable datastore', () => {
   for (const fault of ['half restored', 'emptied', 'writes refused'] as const) {
     for (const [restart, how] of Object.entries(restarts)) {
       const tag = restart === 'kill' ? '' : ' @slow'
-      it(`serves every key and takes no write after a ${restart} of all nodes (${fault})${tag}`, () =>
+      it(`serves every key and accepts no write after a ${restart} of all nodes (${fault})${tag}`, () =>
         withCopies(({ world, node, change, strike, run }) => {
           strike(fault, 0.499, how, all)
           run(2500)
@@ -42,7 +42,7 @@ describe('simulated cluster with an unusable datastore', () => {
     }
   }
 
-  it('follows the empty cluster of a new node only after a person has agreed, and sets the copies aside @slow', () =>
+  it('follows the empty cluster of a new node only after an operator has confirmed it, and sets the copies aside @slow', () =>
     withCopies(({ world, node, strike, run }) => {
       const { datastore } = world
       const former = datastore.head
@@ -59,18 +59,18 @@ describe('simulated cluster with an unusable datastore', () => {
     }))
 
   it('sets the copy aside although the other cluster has pruned its position @slow', () =>
-    withCopies(({ world, node, changePast, strike, run }) => {
+    withCopies(({ world, node, changeInDatastore, strike, run }) => {
       const { datastore, workload } = world
       strike('emptied', 0.991)
       run(1000)
       workload.populate()
-      for (const rows of [30, 1]) changePast(rows)
+      for (const rows of [30, 1]) changeInDatastore(rows)
       datastore.cutOff(datastore.head.position)
       run(2000)
       expect(node(1).directory.disk?.aside).to.have.length(1)
     }))
 
-  it('keeps its configuration if it reads the log of an empty cluster while it resumes its life @slow', () =>
+  it('keeps its configuration if it reads the log of an empty cluster while it resumes its generation @slow', () =>
     withCopies(({ world, node, strike, run }) => {
       const former = world.datastore.head
       strike('emptied', 0.991)
@@ -102,17 +102,17 @@ describe('simulated cluster with an unusable datastore', () => {
       { copy: { ...copy, start: 'always' } },
     ))
 
-  it('starts from the copy if the registration is refused after the trial write @slow', () =>
+  it('starts from the copy if the registration is rejected after the trial write @slow', () =>
     withCopies(({ node, strike, run }) => {
       strike('registration refused', 0, 0, 0.9)
       run(1000)
       expect(node(1).agent.copyState.resumedMs).to.be.a('number')
     }))
 
-  it('waits if a registration has lost its answer before the next one is refused @slow', () =>
+  it('waits if the response to a registration is lost and the next registration is rejected @slow', () =>
     withCopies(({ node, strike, run }) => {
       strike('registration unanswered')
       run(2000)
-      expect(node(1).obstacle).to.equal('the database failed while this node registered')
+      expect(node(1).startBlocker).to.equal('the database failed while this node registered')
     }))
 })

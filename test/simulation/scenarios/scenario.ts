@@ -1,4 +1,5 @@
-// Situations that we did think of: a calm cluster, to which a test does what it is about.
+// The harness for hand-written simulation scenarios: a stable cluster, into which a test injects its own
+// faults.
 import { expect } from 'chai'
 import type { Row } from '../../../src/base/json.ts'
 import type { DeliveryReport } from '../../../src/cluster/delivery/acknowledgements.ts'
@@ -12,14 +13,17 @@ import { World } from '../world.ts'
 
 export interface Scenario {
   readonly world: World
-  /** By number, as the machine is; its newest process. */
+  /** Returns the newest process on the machine with this number. */
   node(number: number): SimulatedNode
-  /** A fault that hits whom its draws say, until it is ended. */
+  /** Injects a fault whose victims the random numbers `draws` select. Returns the function that ends it. */
   strike(kind: FaultKind, ...draws: number[]): () => void
-  /** Points an API elsewhere by a node's Admin API; what came of it is `answer` once it is there. */
+  /**
+   * Changes an API's upstream through a node's Admin API. The result appears in `answer` once the write
+   * returns.
+   */
   change(node: SimulatedNode, waitMs?: number): { answer?: DeliveryReport | Error }
-  /** The same past all nodes, so many rows at once. */
-  changePast(rows: number): void
+  /** Changes this many rows at once, directly in the datastore. */
+  changeInDatastore(rows: number): void
   run(ms: number): void
 }
 
@@ -40,7 +44,8 @@ const settings: NodeSettings = {
 const warmUpMs = 3000
 
 /**
- * Runs `play` on a cluster that has met; after it all is mended, and every claim must have held all along.
+ * Runs `play` on a cluster whose nodes have connected. Afterwards all faults are ended, and every invariant
+ * must have held throughout.
  */
 export async function scenario(
   size: number | { readonly controlPlanes: number; readonly dataPlanes: number },
@@ -95,7 +100,7 @@ function playing(world: World): Scenario {
       )
       return told
     },
-    changePast(rows) {
+    changeInDatastore(rows) {
       world.datastore.commit(null, (changes) => {
         for (let i = 0; i < rows; i++) {
           const [row] = changes.rows('apis') as [Row]

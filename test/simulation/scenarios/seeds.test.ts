@@ -1,11 +1,11 @@
-// Seeds that have failed, with what of them is needed for it.
+// Regression tests for seeds that have failed, reduced to the parts that the failure needs.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { type Plan, planOf } from '../plan.ts'
 import { runPlan } from '../run.ts'
 
-/** Plans that failed, shrunk, as they were made then; `what`: how. */
+/** Shrunk plans that have failed, as they were generated at the time. `what` describes the failure. */
 const failed: readonly { readonly what: string; readonly plan: Plan }[] = JSON.parse(
   readFileSync(join(import.meta.dirname, 'failed-plans.json'), 'utf8'),
 )
@@ -18,12 +18,12 @@ describe('simulated cluster with a seed that failed before', () => {
     }
   })
 
-  it('does not resume a life whose registration the node has not applied (8999) @slow', async () => {
+  it('does not resume a generation whose registration the node has not applied (8999) @slow', async () => {
     const { violation, lines } = await runPlan(planOf({ seed: 8999, plain: true }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
-  it('reloads without an error if the log has lost changes that a receipt names (3657) @slow', async () => {
+  it('reloads without an error if the log has lost changes that a receipt records (3657) @slow', async () => {
     const { violation, lines } = await runPlan(planOf({ seed: 3657, plain: true }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
@@ -38,7 +38,7 @@ describe('simulated cluster with a seed that failed before', () => {
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
-  it('applies no late push within which the head of a new history lies (9684) @slow', async () => {
+  it('applies no late push whose range contains the head of a new history (9684) @slow', async () => {
     const { violation, lines } = await runPlan(planOf({ seed: 9684, hybrid: true }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
@@ -48,12 +48,12 @@ describe('simulated cluster with a seed that failed before', () => {
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
-  it('names a node whose lost registration shows only during the delivery of a write (563) @slow', async () => {
+  it('reports a node as lagging whose lost registration is detected only during the delivery of a write (563) @slow', async () => {
     const { violation, lines } = await runPlan(planOf({ seed: 563, hybrid: true }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
-  it('announces its plugins again after a failover that it has not heard of (8025) @slow', async () => {
+  it('announces its plugins again after a failover that it has not detected (8025) @slow', async () => {
     const { violation, lines } = await runPlan(planOf({ seed: 8025, hybrid: true }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
@@ -63,7 +63,7 @@ describe('simulated cluster with a seed that failed before', () => {
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
-  it('refuses a page as a sponsor whose copy was deleted during the transfer (3216) @slow', async () => {
+  it('serves no page as a sponsor whose copy was deleted during the transfer (3216) @slow', async () => {
     const { violation, lines } = await runPlan(planOf({ seed: 3216, hybrid: true }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
@@ -79,7 +79,7 @@ describe('simulated cluster with a seed that failed before', () => {
   })
 
   for (const { what, plan } of failed)
-    it(`keeps all claims: ${what} (${plan.seed})`, async () => {
+    it(`keeps all invariants: ${what} (${plan.seed})`, async () => {
       const { violation, lines } = await runPlan(plan, 'lines')
       expect(violation, lines.join('\n')).to.equal(undefined)
     })

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { DeliveryReport } from '../../../src/cluster/delivery/acknowledgements.ts'
 import type { NodeReply } from '../../../src/reports/node-reports.ts'
-import { cutFromNodes, Ends } from '../ambush-steps.ts'
+import { cutFromNodes, FaultCleanups } from '../ambush-steps.ts'
 import { cutOff } from '../copy-faults.ts'
 import type { CopySettings, Directory, NodeSettings } from '../node.ts'
 import { type Scenario, scenario } from './scenario.ts'
@@ -20,11 +20,11 @@ interface Outage extends Scenario {
   /** Starts the data plane again, as the next process of n3. */
   start(directory?: Directory): void
   awaitServing(): void
-  /** Returns the nodes that a write of n2 names. */
+  /** Returns the nodes that a write of n2 reports as lagging. */
   laggingOfWrite(): readonly string[]
   /** Gives n1 the datastore back. */
   reconnect(): void
-  readonly ends: Ends
+  readonly ends: FaultCleanups
 }
 
 /** The data plane has stopped, and from now on reaches only n1. */
@@ -34,12 +34,12 @@ function inOutage(play: (outage: Outage) => void, differently: Partial<NodeSetti
     (played) => {
       const { world, node, run, change } = played
       const { host } = node(3)
-      const [ends, outage] = [new Ends(), new Ends()]
+      const [ends, outage] = [new FaultCleanups(), new FaultCleanups()]
       ends.add(world.disturb())
       ends.add(outage.call)
       void node(3).stop()
       run(1000)
-      world.workload.rest(Number.POSITIVE_INFINITY)
+      world.workload.pauseWrites(Number.POSITIVE_INFINITY)
       cutOff(world, node(1), outage)
       ends.add(world.network.cut(host, node(2).host))
       run(1500)
@@ -76,7 +76,7 @@ describe('a simulated data plane with a sponsor @slow', () => {
       expect(laggingOfWrite()).deep.equal([])
     }))
 
-  it('makes writes name the sponsor while it is cut off, also after a restart, and then itself', () =>
+  it('makes writes report the sponsor as lagging while the data plane is cut off, also after a restart, and later the data plane itself', () =>
     inOutage(({ world, node, run, start, awaitServing, laggingOfWrite, reconnect, ends }) => {
       start()
       awaitServing()
@@ -93,7 +93,7 @@ describe('a simulated data plane with a sponsor @slow', () => {
       expect(laggingOfWrite()).deep.equal([node(3).name])
     }))
 
-  it('gets the questions of other nodes, such as marks, and is named by them while it is cut off', () =>
+  it('receives the queries of other nodes, such as health overrides, and is reported as missing while it is cut off', () =>
     inOutage(({ world, node, run, start, awaitServing, ends }) => {
       const laggingOfQuestion = () => {
         let replies: ReadonlyMap<string, NodeReply> = new Map()
@@ -113,7 +113,7 @@ describe('a simulated data plane with a sponsor @slow', () => {
       expect(laggingOfQuestion()).deep.equal([node(3).name])
     }))
 
-  it('makes its sponsor name itself in a write that commits just before the registration', () =>
+  it('makes its sponsor report itself as lagging in a write that commits just before the registration', () =>
     inOutage(({ world, node, start, awaitServing, change, reconnect, ends }) => {
       start()
       awaitServing()
@@ -163,15 +163,15 @@ describe('a simulated data plane with a sponsor @slow', () => {
     }))
 
   it('waits if its receipt is ahead of the sponsor', () =>
-    inOutage(({ world, node, run, start, changePast, ends }) => {
-      const cut = new Ends()
+    inOutage(({ world, node, run, start, changeInDatastore, ends }) => {
+      const cut = new FaultCleanups()
       ends.add(cut.call)
       cut.add(world.network.cut(node(1).host, node(2).host))
       const otherHost = world.newHost()
       cut.add(world.network.cut(otherHost, node(1).host))
       world.start(otherHost, { name: undefined, isDataPlane: true })
       run(3000)
-      changePast(1)
+      changeInDatastore(1)
       run(1500)
       const { directory, applied } = node(4)
       expect(applied.position).to.be.above(node(1).applied.position)
@@ -190,7 +190,7 @@ describe('a simulated data plane with a sponsor @slow', () => {
     inOutage(({ node, run, start }) => {
       start({ name: 'sim_data-plane_0' })
       run(8000)
-      expect([node(3).serves(), node(3).obstacle]).deep.equal([
+      expect([node(3).serves(), node(3).startBlocker]).deep.equal([
         false,
         'the last run did not leave a complete copy, and a control plane sponsors it only with an empty working_dir',
       ])
@@ -204,17 +204,17 @@ describe('a simulated data plane with a sponsor @slow', () => {
           start()
           run(8000)
           expect(node(3).serves()).equal(mode === 'always')
-          if (mode === 'counted') expect(node(3).obstacle).include('writes may no longer count it')
+          if (mode === 'counted') expect(node(3).startBlocker).include('writes may no longer count it')
         },
         { copy: { ...copy, start: mode } },
       ))
 
-  it('waits with on_stale: refuse', () =>
+  it('waits with on_stale: reject', () =>
     inOutage(
       ({ node, run, start }) => {
         start()
         run(8000)
-        expect([node(3).serves(), node(3).obstacle]).deep.equal([false, 'cluster.on_stale is refuse'])
+        expect([node(3).serves(), node(3).startBlocker]).deep.equal([false, 'cluster.on_stale is refuse'])
       },
       { onStale: 'refuse', maxStalenessMs: 3000 },
     ))

@@ -5,14 +5,14 @@ describe('simulated cluster with max_staleness', () => {
   it('stops serving in a generation that may have ended in skipped events', () =>
     scenario(
       3,
-      ({ world, node, change, changePast, run }) => {
+      ({ world, node, change, changeInDatastore, run }) => {
         const { network, scheduler, datastore } = world
         const [host, server] = ['10.0.0.3', '10.0.0.200']
         const alone = ['10.0.0.1', '10.0.0.2'].flatMap((other) => [
           network.cut(other, host),
           network.cut(host, other),
         ])
-        // Between two looks at the rows of all, one of which would tell it.
+        // This happens between two reads of all registrations, one of which would reveal the removal.
         run(200)
         const cutOff = () => [network.cut(host, server), network.cut(server, host)]
         const askAll = () => {
@@ -22,9 +22,9 @@ describe('simulated cluster with max_staleness', () => {
         const away = cutOff()
         void node(1).agent.cluster.forceLeave(node(3).name)
         run(100)
-        changePast(1)
+        changeInDatastore(1)
         datastore.cutOff(datastore.head.position)
-        // By now nobody waits for it any more.
+        // By now, no write waits for the node any more.
         run(1000)
         for (const end of away) end()
         const isFresh = () => (node(3).agent.cluster.freshness.ageMs ?? 1000) < 300

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { DeliveryReport } from '../../../src/cluster/delivery/acknowledgements.ts'
-import { questionOf } from '../request.ts'
+import { requestOf } from '../request.ts'
 import { targetPath, targetWriteOf } from '../targets.ts'
 import { scenario } from './scenario.ts'
 
@@ -31,7 +31,7 @@ describe('simulated cluster with targets', () => {
             oracle.answered(node(1), ...outcome, 10_000)
           })
         for (let i = 0; i < 2000; i++) {
-          for (let j = 0; j < 10; j++) world.ask(node(3), 0, questionOf(targetPath, undefined))
+          for (let j = 0; j < 10; j++) world.ask(node(3), 0, requestOf(targetPath, undefined))
           run(1)
         }
         expect(report).to.include({ applied: 2, of: 2 })

@@ -11,7 +11,7 @@ describe('reads of the log in a simulated cluster @slow', () => {
     return reads().map((count, i) => count - (before[i] as number))
   }
 
-  it('are rare after a write, on the writer too', () =>
+  it('are rare after a write, also on the writing node', () =>
     scenario(3, (parts) => {
       // Each statement of a write can take 40 ms.
       const writes = Array.from({ length: 20 }, () =>
@@ -24,8 +24,8 @@ describe('reads of the log in a simulated cluster @slow', () => {
       expect(others.filter((reads) => reads > 0).length).to.be.below(others.length / 4)
     }))
 
-  it('follow at once on all nodes if no node made the change', () =>
+  it('happen immediately on all nodes if no node made the change', () =>
     scenario(3, (parts) => {
-      expect(readsAfter(parts, 50, () => parts.changePast(1))).to.deep.equal([1, 1, 1])
+      expect(readsAfter(parts, 50, () => parts.changeInDatastore(1))).to.deep.equal([1, 1, 1])
     }))
 })

@@ -5,7 +5,7 @@ describe('response to a write in a simulated cluster', () => {
   it('counts the nodes that have the write, although the writer has reloaded since', () =>
     scenario(3, (parts) => jumpWhileAnswering(parts)))
 
-  it('counts the nodes that have the write after a reload that follows another history @slow', () =>
+  it('counts the nodes that have the write after a reload that switches to another history @slow', () =>
     scenario(3, (parts) => {
       const { node, change, strike, run } = parts
       change(node(1))
@@ -31,14 +31,14 @@ describe('response to a write in a simulated cluster', () => {
       { heartbeatIntervalMs: 4000 },
     ))
 
-  it('may name all nodes if the writer was forced out and has not returned', () =>
+  it('may report all nodes as lagging if the writer was forced out and has not returned', () =>
     scenario(
       2,
       ({ node, change, strike, run }) => {
         const end = strike('forced out while away', 0, 0)
         run(4000)
         end()
-        // Its heartbeat was under way, and the next one is long to come.
+        // Its heartbeat was under way, and the next one is far away.
         run(3200)
         const told = change(node(1))
         run(500)
@@ -62,14 +62,14 @@ describe('response to a write in a simulated cluster', () => {
     }))
 })
 
-/** All have a write, whose writer hears of that late: when it has loaded everything anew. */
-function jumpWhileAnswering({ world, node, change, changePast, run }: Scenario): void {
+/** All nodes apply a write, whose writer gets the commit's response late, after a full reload. */
+function jumpWhileAnswering({ world, node, change, changeInDatastore, run }: Scenario): void {
   const slow = ['10.0.0.2', '10.0.0.3'].map((host) => world.network.slow(host, '10.0.0.1', 300))
   const { position } = node(1).applied
   const told = change(node(1))
   world.scheduler.runUntil(() => node(1).applied.position > position, 500, 1)
-  // More than is applied event by event.
-  changePast(90)
+  // More changes than a node applies event by event.
+  changeInDatastore(90)
   run(900)
   for (const end of slow) end()
   expect(told.answer).to.deep.equal({ applied: 3, of: 3, lagging: [] })

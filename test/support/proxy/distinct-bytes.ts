@@ -4,7 +4,7 @@ import { createCipheriv, hash } from 'node:crypto'
 import type { Readable, Writable } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Random } from '../../../src/base/random.ts'
-import { pick, whole } from '../../simulation/chance.ts'
+import { pick, randomInteger } from '../../simulation/chance.ts'
 
 /** The sizes straddle the limits at which the gateway treats a piece differently. */
 const pieceBytesMaxes = [60, 60, 60, 9000, 20_000, 200_000]
@@ -20,7 +20,7 @@ export function distinctBytes(name: string, length: number): Buffer {
 export async function writePieces(stream: Writable, bytes: Buffer, random: Random): Promise<void> {
   const closed = new Promise((resolve) => stream.once('close', resolve))
   for (let at = 0; at < bytes.length && !stream.destroyed; ) {
-    const piece = bytes.subarray(at, at + 1 + whole(random, pick(random, pieceBytesMaxes)))
+    const piece = bytes.subarray(at, at + 1 + randomInteger(random, pick(random, pieceBytesMaxes)))
     const written = new Promise((resolve) => stream.write(piece, resolve))
     at += piece.length
     if (at === bytes.length || random.fraction() < 0.3) await Promise.race([written, closed])

@@ -6,7 +6,7 @@ import type { Row } from '../../../src/base/json.ts'
 import { Keyring } from '../../../src/base/keyring.ts'
 import type { Random } from '../../../src/base/random.ts'
 import { decryptLiveRow } from '../../../src/base/sealed-row.ts'
-import { chanceFor, pick } from '../../simulation/chance.ts'
+import { pick, randomFor } from '../../simulation/chance.ts'
 import { type DrawnWrite, drawnPaths, drawWrite } from '../../support/admin/drawn-writes.ts'
 import { emergencyToken, tokenHeader, withUsers } from '../../support/admin/users.ts'
 import { testKey } from '../../support/node/keyring.ts'
@@ -122,7 +122,7 @@ describe('writes that share commits', () => {
     it(`produce the same responses, rows, authors and histories as when they run one by one, ${title}`, async () => {
       await using releases = new AsyncDisposableStack()
       const [together, apart] = [await Gateway.start(keys, releases), await Gateway.start(keys, releases)]
-      const random = chanceFor(keys.length, 'writes')
+      const random = randomFor(keys.length, 'writes')
       const statuses = new Set<number>()
       // Timing decides which writes share a commit, so further rounds fill the gaps. Certificates run alone.
       const lacksEntity = async () =>

@@ -1,7 +1,7 @@
 // A day of autoscaling, compressed. TEST_SEED chooses another day, and TEST_RELEASE the commit of the nodes.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
-import { chanceFor } from '../../simulation/chance.ts'
+import { randomFor } from '../../simulation/chance.ts'
 import { checkOutRelease } from '../../support/node/released-checkout.ts'
 import { requireNamespaces } from '../../support/programs/namespaces.ts'
 import { requireProgram } from '../../support/programs/program.ts'
@@ -27,13 +27,13 @@ describe(`a day of autoscaling with the seed ${seed}`, function () {
     const nginx = requireProgram(this, 'nginx')
     const release = commit && resources.adopt(await checkOutRelease(this, commit), (made) => made.remove())
     const fleet = await Fleet.make(resources, nginx, release ? { checkout: release.dir } : {})
-    const clients = resources.adopt(new Clients(fleet, chanceFor(seed, 'calls')), (made) => made.stop())
+    const clients = resources.adopt(new Clients(fleet, randomFor(seed, 'calls')), (made) => made.stop())
     const startedAt = systemClock.monotonic()
     const report = (line: string) => {
       const seconds = Math.round((systemClock.monotonic() - startedAt) / 1000)
       console.log(`      ${seconds} s, write ${clients.history.writes.length}: ${line}`)
     }
-    day = new Day(fleet, clients, chanceFor(seed, 'events'), report)
+    day = new Day(fleet, clients, randomFor(seed, 'events'), report)
     await day.run()
     verdict = checkHistory(clients.history, await clients.readEnding())
     report(JSON.stringify(verdict.counts))

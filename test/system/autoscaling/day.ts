@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
-import { pick, whole } from '../../simulation/chance.ts'
+import { pick, randomInteger } from '../../simulation/chance.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { lastLines, retryUntil, runningNodes, until } from '../../support/wait.ts'
 import { lacksKey } from './checker.ts'
@@ -40,7 +40,7 @@ export class Day {
     while (events.length > 0) {
       await this.#settle()
       await this.#clients.untilWrites(writesInCalm)
-      await events.splice(whole(this.#random, events.length), 1)[0]?.()
+      await events.splice(randomInteger(this.#random, events.length), 1)[0]?.()
     }
     await this.#settle()
     await this.#clients.untilWrites(writesInCalm)

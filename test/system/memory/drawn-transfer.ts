@@ -1,7 +1,7 @@
 // Randomly generates the transfers of the mixed load: route, protocol, sizes, shape, framing, and the pace of
 // both ends.
 import type { Random } from '../../../src/base/random.ts'
-import { between, pick, whole } from '../../simulation/chance.ts'
+import { between, pick, randomInteger } from '../../simulation/chance.ts'
 import type { MixedRoute } from './mix.ts'
 import { bodyOf, type Order, orderOf, textOf, untilReleased } from './payload.ts'
 import { prompt, type Transfer } from './transfer.ts'
@@ -113,8 +113,8 @@ function drawBytes(random: Random, { bytesMax = Infinity }: MixedRoute): number 
 }
 
 function drawPadding(random: Random): Record<string, string> {
-  const count = random.fraction() < largeHeadersShare ? 1 + whole(random, 3) : 0
-  const drawValue = () => textOf(whole(random, 10_000), 7000).toString()
+  const count = random.fraction() < largeHeadersShare ? 1 + randomInteger(random, 3) : 0
+  const drawValue = () => textOf(randomInteger(random, 10_000), 7000).toString()
   return Object.fromEntries(Array.from({ length: count }, (_, i) => [`x-padding-${i}`, drawValue()]))
 }
 

@@ -4,7 +4,7 @@
 import { setTimeout } from 'node:timers/promises'
 import type { Random } from '../../../src/base/random.ts'
 import { memoryWaitMs } from '../../../src/proxy/http/body-account.ts'
-import { chanceFor, pick } from '../../simulation/chance.ts'
+import { pick, randomFor } from '../../simulation/chance.ts'
 import { smallRequest } from './bystander.ts'
 import { Clients } from './clients.ts'
 import {
@@ -81,8 +81,8 @@ export class MixedLoad {
   #releasedMs: number | undefined
 
   constructor(seed: number, stage: Stage) {
-    this.#random = chanceFor(seed, 'mixed load')
-    this.#jobRandom = chanceFor(seed, 'jobs')
+    this.#random = randomFor(seed, 'mixed load')
+    this.#jobRandom = randomFor(seed, 'jobs')
     this.#probeClients = new Clients(stage.node.process)
     this.#stage = stage
   }

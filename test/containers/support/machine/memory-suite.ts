@@ -90,7 +90,7 @@ export function memorySuite({ node, limitCommand }: LimitedNode): void {
     )
   })
 
-  it('ends a job that outgrows the limit with a 503, before the kernel kills the whole group', async () => {
+  it('aborts an admin job that outgrows the limit with a 503, before the kernel kills the whole group', async () => {
     // Kubernetes sets this for every container.
     await run(`echo 1 > ${node().group}/memory.oom.group; dmesg --clear`)
     const plan = node().post('/config/plan', '/data/large-plan.json')
@@ -107,7 +107,7 @@ export function memorySuite({ node, limitCommand }: LimitedNode): void {
     expect(await node().call('/orders')).to.deep.equal([200])
   })
 
-  it('runs a job that fits', async () => {
+  it('runs an admin job that fits within the memory limit', async () => {
     const { status, body } = await node().post('/config/plan', '/data/small-plan.json')
     expect(status, body).to.equal(200)
     expect(JSON.parse(body)).to.include({ outcome: 'planned', create: 1000 })

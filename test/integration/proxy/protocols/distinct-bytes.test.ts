@@ -9,7 +9,7 @@ import { expect } from 'chai'
 import { StreamInbound } from '../../../../src/proxy/inbound/stream-inbound.ts'
 import { UpstreamTlsContext } from '../../../../src/proxy/outbound/upstream-tls-context.ts'
 import { slowTag } from '../../../runner/jobs.ts'
-import { chanceFor, pick, whole } from '../../../simulation/chance.ts'
+import { pick, randomFor, randomInteger } from '../../../simulation/chance.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 import {
@@ -32,7 +32,7 @@ const switching = 'HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUp
 
 function planTransfer(seed: number, index: number) {
   const name = `${seed}-${index}`
-  const random = chanceFor(seed, `transfer ${index}`)
+  const random = randomFor(seed, `transfer ${index}`)
   const kind = pick(random, ['http1', 'http1', 'http1', 'http2', 'websocket', 'tcp'] as const)
   const httpFaults = kind.startsWith('http') ? (['retry', 'service breaks off'] as const) : []
   const fault = pick(random, ['none', 'none', 'client aborts', ...httpFaults] as const)
@@ -44,8 +44,8 @@ function planTransfer(seed: number, index: number) {
     service: pick(random, ['http', 'https']),
     method: fault === 'retry' ? 'PUT' : pick(random, ['POST', 'POST', 'PUT']),
     isSized: random.fraction() < 0.7,
-    upBytes: 1 + whole(random, pick(random, sizes)),
-    downBytes: 1 + whole(random, pick(random, sizes)),
+    upBytes: 1 + randomInteger(random, pick(random, sizes)),
+    downBytes: 1 + randomInteger(random, pick(random, sizes)),
     // node:http drops the unread part of a response that is aborted.
     clientStall: fault === 'service breaks off' ? 0 : pick(random, [0, 0, 300]),
     serviceStall: pick(random, [0, 0, 300]),
@@ -130,7 +130,7 @@ describe('distinct data on many connections at once', () => {
     })
     attempts.push(received)
     if (!(await received).isEnded || failing) return
-    await writePieces(response, distinctBytes(`down ${name}`, downBytes), chanceFor(0, name))
+    await writePieces(response, distinctBytes(`down ${name}`, downBytes), randomFor(0, name))
     if (fault === 'service breaks off') request.socket.end()
     else response.end()
   }
@@ -147,7 +147,7 @@ describe('distinct data on many connections at once', () => {
     const pending = session
       ? beginHttp2(session, `/${name}`, asked)
       : begin(port, `/${name}`, { ...asked, ...secure })
-    await writePieces(pending.body, distinctBytes(`up ${name}`, upBytes), chanceFor(1, name))
+    await writePieces(pending.body, distinctBytes(`up ${name}`, upBytes), randomFor(1, name))
     pending.body.end()
     const { status, body } = await pending.answer
     const got = await readAndCompare(body, distinctBytes(`down ${name}`, downBytes), {
@@ -180,7 +180,7 @@ describe('distinct data on many connections at once', () => {
         ? { closeAt: upBytes / 2, close: () => socket.destroy() }
         : { closeAt: upBytes, close: () => socket.end() }
     const echoed = readAndCompare(socket, bytes, { stallTurns: clientStall, ...closing })
-    await writePieces(socket, bytes, chanceFor(1, name))
+    await writePieces(socket, bytes, randomFor(1, name))
     // A WebSocket client waits for its replies before it closes its side.
     if (kind === 'tcp') socket.end()
     const got = await echoed

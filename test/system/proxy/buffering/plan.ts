@@ -1,7 +1,7 @@
 // Randomly generates one exchange: its two bodies, how fast client and service read and write, and an
 // injected failure (`mishap`).
 import type { Random } from '../../../../src/base/random.ts'
-import { chanceFor, pick, whole } from '../../../simulation/chance.ts'
+import { pick, randomFor, randomInteger } from '../../../simulation/chance.ts'
 
 /** A reader or writer pauses once, when `at` bytes have passed. */
 export interface Pause {
@@ -50,7 +50,7 @@ export const offsetMax = 2 ** 20
 export const bodyBytesMax = 2 ** 24 + 1
 
 export function planOf(seed: number, id: string): Plan {
-  const random = chanceFor(seed, id)
+  const random = randomFor(seed, id)
   const [request, response] = [drawBody(random), drawBody(random)]
   const hasMishap = request.bytes > 0 && response.bytes > 0 && random.fraction() < 0.5
   return {
@@ -68,18 +68,18 @@ export function planOf(seed: number, id: string): Plan {
 function drawBody(random: Random): BodyPlan {
   // The sizes of frames, blocks, windows and budgets are powers of two.
   const boundary = 2 ** pick(random, [0, 10, 12, 14, 15, 16, 16, 17, 18, 19, 20, 21, 22, 23, 24])
-  const bytes = pick(random, [boundary - 1, boundary, boundary + 1, whole(random, boundary)])
+  const bytes = pick(random, [boundary - 1, boundary, boundary + 1, randomInteger(random, boundary)])
   const drawPause = () => ({
-    at: pick(random, [0, whole(random, bytes)]),
+    at: pick(random, [0, randomInteger(random, bytes)]),
     ms: pick(random, [0, 0, 0, 5, 50, 1.5 * uploadPauseMs]),
   })
   return {
-    offset: whole(random, offsetMax),
+    offset: randomInteger(random, offsetMax),
     bytes,
     hasLength: random.fraction() < 0.5,
     pieceBytes: Math.max(Math.ceil(bytes / 100), pick(random, [1, 1460, 16_384, 65_536, 65_537, 2 ** 20])),
     senderPause: drawPause(),
     readerPause: drawPause(),
-    mishapAt: pick(random, [bytes - 1, whole(random, bytes), whole(random, bytes)]),
+    mishapAt: pick(random, [bytes - 1, randomInteger(random, bytes), randomInteger(random, bytes)]),
   }
 }

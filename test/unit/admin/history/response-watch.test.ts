@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { type WatchResult, watchResponses } from '../../../../src/admin/history/response-watch.ts'
 import type { ResponseList } from '../../../../src/reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../../../src/reports/configuration-change.ts'
-import { chanceFor } from '../../../simulation/chance.ts'
+import { randomFor } from '../../../simulation/chance.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 /** Requests a second on each node, and the shares of them that fail. */
@@ -63,7 +63,7 @@ class NodeCounts {
 }
 
 function watch(scene: Scene, seed = 1): Promise<WatchResult> {
-  const random = chanceFor(seed, 'traffic')
+  const random = randomFor(seed, 'traffic')
   const nodes = new Map(['a', 'b', 'c'].map((name) => [name, new NodeCounts()]))
   const pass = (flows: Flows) => {
     for (const node of nodes.values()) node.passSecond(flows, () => random.fraction())

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { View } from '../../../../src/limits/concurrency/view.ts'
-import { pick, seededRandom, whole } from '../../../simulation/chance.ts'
+import { pick, randomInteger, seededRandom } from '../../../simulation/chance.ts'
 import { PermitNetwork, type TestSlotRequest } from '../../../support/limits/permit-network.ts'
 import { itHolds } from '../../../support/property.ts'
 
@@ -173,7 +173,7 @@ describe('the concurrency slots of a cluster', () => {
 function simulate(seed: number, { hasPartitions }: { hasPartitions: boolean }): void {
   const random = seededRandom(seed)
   const network = new PermitNetwork(names)
-  const limits = { conn: 1 + whole(random, 4), burst: whole(random, 3) }
+  const limits = { conn: 1 + randomInteger(random, 4), burst: randomInteger(random, 3) }
   const used = keys.slice(seed, seed + 2)
   if (!hasPartitions)
     network.onGrant = ({ key }) => expect(network.held(key).length, `seed ${seed}`).below(limits.conn)

@@ -1,11 +1,11 @@
-// Counts false verdicts of failure in the logs of the nodes: one for each time that a node calls a running
-// member failed.
+// Counts false positives of failure detection in the nodes' logs: one for each time that a node marks a
+// running member as failed.
 import type { NodeProcess } from '../../support/node/node-process.ts'
 
 const registration = /"life":(\d+),"msg":"registered"/g
 const verdict = /"life":(\d+),"msg":"member failed"/g
 
-export class Verdicts {
+export class FalseFailureCounter {
   /** The number of characters of each node's output that have been read. */
   readonly #read = new Map<NodeProcess, number>()
   readonly #endedLives = new Set<string | undefined>()
@@ -16,20 +16,20 @@ export class Verdicts {
     this.#read.set(node, 0)
   }
 
-  /** Reads the rest of the output of a node that has ended. */
+  /** Reads the rest of the output of a node that has exited. */
   unwatch(node: NodeProcess): void {
     this.#readOutputs()
     this.#read.delete(node)
   }
 
-  /** From now on, a verdict on the present life of one of `nodes` is right. */
+  /** From now on, marking the current generation (registration) of one of `nodes` as failed is correct. */
   expectEnd(nodes: readonly NodeProcess[]): void {
     this.#readOutputs()
     for (const { output } of nodes)
       for (const [, life] of output.matchAll(registration)) this.#endedLives.add(life)
   }
 
-  /** Returns the number of false verdicts since the last call. */
+  /** Returns the number of false positives since the last call. */
   takeFalse(): number {
     this.#readOutputs()
     const count = this.#false

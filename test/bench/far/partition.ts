@@ -1,5 +1,6 @@
-// The datacenters are cut apart for two minutes, and the far node restarts in the middle. Each second, the
-// near node revokes a key. A request is stale if a node admits a key whose revocation has counted that node.
+// Partitions the datacenters for two minutes, and restarts the remote node halfway through. Each second, the
+// local node revokes a key. A response is stale if a node admits a key although the revocation counted that
+// node as having applied it.
 import { systemClock } from '../../../src/base/clock.ts'
 import { markdownTable } from '../../support/measure.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
@@ -8,15 +9,16 @@ import { apply, Datacenters, guardedRoute, succeeds } from './datacenters.ts'
 
 const writeIntervalMs = 1000
 const requestIntervalMs = 50
-/** The run fails if the far node is not counted again after this many writes. */
+/** The run fails if the remote node is not counted again after this many writes. */
 const healWritesMax = 30
 /**
- * More than a run revokes. The others stay valid, and the far node meets most of them first during the cut.
+ * More keys than a run revokes. The others stay valid, and the remote node sees most of them for the first
+ * time during the partition.
  */
 const revocableKeys = 200
 const keys = 1000
 
-export async function measureCut(toy: boolean): Promise<string> {
+export async function measurePartition(toy: boolean): Promise<string> {
   await using sites = await Datacenters.make({ profile: 'wan' })
   const near = await sites.start(0)
   await apply(near, guardedRoute(sites.group.upstream.url, keys))
@@ -58,7 +60,7 @@ class Run {
   readonly #far: NodeProcess
   /** By node: the number of keys whose revocation it has acknowledged. */
   readonly #acknowledged = new Map<NodeProcess, number>()
-  /** By node: ends its requests. */
+  /** For each node, the means to stop its requests. */
   readonly #callers = new Map<NodeProcess, () => Promise<void>>()
   #revoked = 0
 
@@ -105,7 +107,7 @@ class Run {
     }
   }
 
-  /** Returns true if the answer names the far node as lagging. */
+  /** Returns true if the response lists the remote node as lagging. */
   async #revoke(): Promise<boolean> {
     const key = this.#revoked++
     const path = `/consumers/caller-${key}/key-auth/key-${key}`

@@ -1,16 +1,13 @@
-// Heads of requests, from such that any client would send to such that none should, as bytes; and what
-// becomes of them when some of these are changed.
+// Generates request heads as bytes, from ordinary to invalid ones, and mutates them.
 import type { Random } from '../../../src/base/random.ts'
-import { pick, whole } from '../../simulation/chance.ts'
+import { pick, randomInteger } from '../../simulation/chance.ts'
 
-/**
- * Makes heads out of a grammar that knows where parsers disagree, and out of heads that were worth keeping.
- */
-export class HeadMaker {
+/** Generates heads from a grammar that targets the points where parsers disagree, and from the corpus. */
+export class HeadGenerator {
   readonly #random: Random
   readonly #kept: readonly Buffer[]
 
-  /** @param kept  may grow meanwhile */
+  /** @param kept  the corpus, which may grow during the run */
   constructor(random: Random, kept: readonly Buffer[]) {
     this.#random = random
     this.#kept = kept
@@ -27,20 +24,20 @@ export class HeadMaker {
     const version = this.#chance(0.95) ? 'HTTP/1.1' : pick(this.#random, oddVersions)
     const line = `${method}${this.#blank()}${this.#target()}${this.#blank()}${version}`
     const count = this.#chance(0.002)
-      ? 250 + whole(this.#random, 10)
+      ? 250 + randomInteger(this.#random, 10)
       : this.#chance(0.9)
-        ? whole(this.#random, 8)
-        : whole(this.#random, 20)
+        ? randomInteger(this.#random, 8)
+        : randomInteger(this.#random, 20)
     const fields = Array.from({ length: count }, () => this.#field())
-    if (this.#chance(0.95)) fields.splice(whole(this.#random, fields.length + 1), 0, 'Host: test')
+    if (this.#chance(0.95)) fields.splice(randomInteger(this.#random, fields.length + 1), 0, 'Host: test')
     const text = [line, ...fields].map((text) => text + this.#lineEnd()).join('')
     return Buffer.from(text + this.#lineEnd(), 'latin1')
   }
 
   #target(): string {
-    if (this.#chance(0.002)) return `/${'a'.repeat(8000 + whole(this.#random, 300))}`
+    if (this.#chance(0.002)) return `/${'a'.repeat(8000 + randomInteger(this.#random, 300))}`
     if (this.#chance(0.5)) return pick(this.#random, targets)
-    return `/${Array.from({ length: whole(this.#random, 12) }, () => this.#char(0.9)).join('')}`
+    return `/${Array.from({ length: randomInteger(this.#random, 12) }, () => this.#char(0.9)).join('')}`
   }
 
   #field(): string {
@@ -53,12 +50,14 @@ export class HeadMaker {
   }
 
   #word(): string {
-    return Array.from({ length: whole(this.#random, 20) }, () => this.#char(0.97)).join('')
+    return Array.from({ length: randomInteger(this.#random, 20) }, () => this.#char(0.97)).join('')
   }
 
-  /** @param visible  how likely it is to be a visible one of ASCII */
+  /** @param visible  the probability of a visible ASCII character */
   #char(visible: number): string {
-    const code = this.#chance(visible) ? 0x21 + whole(this.#random, 94) : whole(this.#random, 256)
+    const code = this.#chance(visible)
+      ? 0x21 + randomInteger(this.#random, 94)
+      : randomInteger(this.#random, 256)
     return String.fromCharCode(code)
   }
 
@@ -77,17 +76,18 @@ export class HeadMaker {
 
   #mutated(head: Buffer): Buffer {
     let bytes = head
-    for (let left = 1 + whole(this.#random, 3); left > 0; left--) bytes = Buffer.concat(this.#changed(bytes))
+    for (let left = 1 + randomInteger(this.#random, 3); left > 0; left--)
+      bytes = Buffer.concat(this.#changed(bytes))
     return bytes
   }
 
   #changed(bytes: Buffer): Buffer[] {
-    const at = whole(this.#random, bytes.length + 1)
-    const length = whole(this.#random, this.#chance(0.5) ? 3 : 40)
+    const at = randomInteger(this.#random, bytes.length + 1)
+    const length = randomInteger(this.#random, this.#chance(0.5) ? 3 : 40)
     const before = bytes.subarray(0, at)
     const some = bytes.subarray(at, at + length)
     const after = bytes.subarray(at + length)
-    switch (whole(this.#random, 6)) {
+    switch (randomInteger(this.#random, 6)) {
       case 0:
         return [before, this.#byte(), bytes.subarray(at + 1)]
       case 1:
@@ -104,7 +104,7 @@ export class HeadMaker {
   }
 
   #byte(): Buffer {
-    return Buffer.of(this.#chance(0.7) ? pick(this.#random, telling) : whole(this.#random, 256))
+    return Buffer.of(this.#chance(0.7) ? pick(this.#random, telling) : randomInteger(this.#random, 256))
   }
 
   #chance(of: number): boolean {

@@ -1,15 +1,15 @@
-// An HPACK encoder that picks at random among all that RFC 7541 allows. It shares the static table and the
-// Huffman code with Troop; node:http2 would read other fields if these were wrong.
+// An HPACK encoder that picks at random among all encodings that RFC 7541 allows. It shares the static table
+// and the Huffman code with Troop; node:http2 would read other fields if these were wrong.
 import type { Random } from '../../../src/base/random.ts'
 import { staticTable } from '../../../src/proxy/http2/header-table.ts'
 import { encodeHuffman, huffmanLength } from '../../../src/proxy/http2/huffman.ts'
 import { pick } from '../../simulation/chance.ts'
 import { type Field, oneIn } from './messages.ts'
 
-export class BlockMaker {
+export class HeaderBlockGenerator {
   readonly #random: Random
   readonly #isFaultDue: () => boolean
-  /** Newest first. */
+  /** The dynamic table, newest entry first. */
   #entries: Field[] = []
   #tableBytes = 4096
 
