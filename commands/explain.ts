@@ -76,7 +76,7 @@ export class Explain extends TroopCommand {
     })
     const { explanation, admin } = flags.admin
       ? {
-          told: requestExplanation.parse(await postToAdmin(flags.admin, '/explain', request)),
+          explanation: requestExplanation.parse(await postToAdmin(flags.admin, '/explain', request)),
           admin: adminAtUrl(flags.admin),
         }
       : await this.#explainViaLocalNode(flags.config, request)

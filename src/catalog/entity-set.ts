@@ -8,6 +8,7 @@ import { Relations } from './relations.ts'
 
 export class EntitySet {
   readonly all: readonly Table[]
+  /** Finds the list lookups that are known to be empty for a new row, and so need no query. */
   readonly emptyLists: EmptyLists
   readonly relations: Relations
   readonly #byName: ReadonlyMap<string, Table>
@@ -45,8 +46,8 @@ export class EntitySet {
   }
 
   /**
-   * Returns the name of the first entity whose lookups differ from the current ones: events would miss its
-   * old entries.
+   * Returns the name of the first entity whose lookups differ from the current ones. Change events could
+   * no longer invalidate the cache entries that were stored under its old lookup keys.
    */
   findChangedLookups(entities: readonly Table[]): string | undefined {
     return entities.find(({ name, lookups }) => {

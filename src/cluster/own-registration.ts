@@ -174,7 +174,7 @@ export class OwnRegistration {
    * registered.
    */
   get isSponsored(): boolean {
-    return this.life === sponsoredGeneration
+    return this.current?.life === sponsoredGeneration
   }
 
   get isStopping(): boolean {

@@ -19,10 +19,10 @@ export const linkMethods = {
   part: 'link.part',
   /** A notice from the control plane: it has applied this position. */
   position: 'link.position',
-  /** A notice from the control plane: it is about to stop, or has a new certificate. */
+  /** Tells a data plane to reconnect: the control plane is about to stop, or has a new certificate. */
   move: 'link.move',
   ping: 'link.ping',
-  /** Notices from the data plane and from the control plane, see permits.ts. */
+  /** The data plane requests and releases limit-conn permits, and gets the decisions; see permits.ts. */
   permitOrders: 'permits.orders',
   permitReplies: 'permits.replies',
 }

@@ -50,7 +50,7 @@ export interface AdminAnswer {
   readonly headers: Headers
   readonly text: string
   /** Parsed JSON; undefined if `text` is not JSON. */
-  // biome-ignore lint/suspicious/noExplicitAny: whoever asks knows what for
+  // biome-ignore lint/suspicious/noExplicitAny: a test knows the shape of the body that it requested
   readonly body: any
 }
 

@@ -186,8 +186,8 @@ function compareWithPast(comparison: Comparison): RegressionResult {
 }
 
 function deferEarlyCanaryRise(rise: Rise): Rise {
-  const isAllowedDuringStartup = rise.route?.canary === 'only' && rise.after.requests < minSplitRequests
-  return isAllowedDuringStartup ? { ...rise, isSevere: false } : rise
+  const isEarly = rise.route?.canary === 'only' && rise.after.requests < minSplitRequests
+  return isEarly ? { ...rise, isSevere: false } : rise
 }
 
 /**

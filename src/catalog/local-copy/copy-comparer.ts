@@ -181,7 +181,7 @@ export class CopyComparer {
     for (const [id, image] of this.#loaded.get(entity.name) ?? []) if (isInRange(id)) loaded.set(id, image)
     const pairs = [...new Set([...before.keys(), ...loaded.keys()])]
       .filter((id) => isInRange(id) && before.get(id) !== loaded.get(id))
-      .map((id) => ({ entity, id, former: before.get(id), loaded: loaded.get(id) }))
+      .map((id) => ({ entity, id, previous: before.get(id), loaded: loaded.get(id) }))
     return { pairs, end }
   }
 }

@@ -67,7 +67,7 @@ export class SqliteFolder {
   }
 
   /** Starts an empty next copy. */
-  beginSuccessor(): void {
+  beginNextCopy(): void {
     this.#newest = this.#nextCopy
     this.#nextCopy.clear()
     this.#isReplacedExternally ||= this.#copy.findTampering() !== undefined

@@ -66,7 +66,7 @@ export class SqliteStorage implements CopyStorage {
 
   async beginNextCopy(): Promise<void> {
     this.#hasLostThread = false
-    return (await this.#afterReaders(this.#runningThread())).call('beginSuccessor')
+    return (await this.#afterReaders(this.#runningThread())).call('beginNextCopy')
   }
 
   async clearIncoming(): Promise<void> {

@@ -22,11 +22,14 @@ const methods = { hello: 'transport.hello', farewell: 'transport.farewell', ping
 
 /**
  * Queue limit for a peer that does not read: four of the largest messages. Lower makes healthy peers miss
- * pushes in a burst of writes; higher costs memory per stuck peer.
+ * pushed change events in a burst of writes; higher costs memory per stuck peer.
  */
 const unsentBytesMax = 4 << 20
 
-/** Limit of concurrent calls in each direction, mostly pushes. Peers that are further behind read the log. */
+/**
+ * Limit of concurrent calls in each direction, most of which push change events. Peers that are further
+ * behind read the event log in Postgres.
+ */
 const inFlightMax = 256
 
 /** Time for the other side to close after its farewell. */

@@ -79,10 +79,10 @@ export async function readExpectations(db: AnyDatabase): Promise<Expectation[]> 
  * show whether such nodes exist, since a pooler shares them.
  */
 export async function waitForOtherCluster(db: AnyDatabase, clock: Clock): Promise<void> {
-  const query = sql<{ isAllowedDuringStartup: boolean }>`
+  const query = sql<{ isEarly: boolean }>`
     select ${isUndecided} and not ${hasNote('other-cluster')} and exists (
       select from migrations_core_gateway where name = '0022_datastore_notes'
         and clock_timestamp() - "timestamp"::timestamptz between interval '0' and ${noticeMs} * interval '1 ms'
     ) as "isEarly"`
-  while ((await queryOneRow(db, query)).isAllowedDuringStartup) await clock.sleep(noticePollMs)
+  while ((await queryOneRow(db, query)).isEarly) await clock.sleep(noticePollMs)
 }

@@ -77,7 +77,7 @@ export class NodeFailures {
   }
 
   #collect(): Promise<void> {
-    return this.#workers.collect('takeRefusals', [], (taken) => {
+    return this.#workers.collect('takeRejections', [], (taken) => {
       this.#records = keepRecent([...this.#records, ...taken].sort((a, b) => a.at - b.at))
     })
   }

@@ -1,5 +1,6 @@
 // Streams the cluster's requests to one viewer. No round begins while the viewer has not yet read the
-// previous one, so a slow viewer holds little memory, and its watches expire.
+// previous one, so a slow viewer holds little memory. Each round renews the viewer's subscription (its
+// "watch") on every node. If the viewer stalls, these expire, and the nodes stop collecting requests for it.
 
 import {
   EventResponse,

@@ -10,12 +10,16 @@ import { shadowFindings } from '../../reports/shadow-report.ts'
 
 export const shadowMethod = 'shadow'
 
-/** Each worker holds the patches. This is enough for about 25,000 changed routes. */
+/**
+ * Patches are the plan's changed rows as JSON, which each worker lays over a copy of its in-memory tables.
+ * This is enough for about 25,000 changed routes.
+ */
 export const patchCharactersMax = 16 << 20
 
 /** Wire formats: fields may only be added. Each call can be repeated. */
 const shadowCall = z.discriminatedUnion('step', [
   z.object({ step: z.literal('load'), offset: z.int().min(0).max(patchCharactersMax), part: z.string() }),
+  // `urgentRoutes` get their first comparison however many other routes are waiting.
   z.object({ step: z.literal('poll'), position: z.int(), urgentRoutes: z.array(z.string()) }),
   z.object({ step: z.literal('end') }),
 ])
@@ -72,7 +76,7 @@ export class NodeShadow {
   async #poll(run: Run, { position, urgentRoutes }: ShadowCall & { step: 'poll' }): Promise<ShadowReply> {
     const { workers } = this.#deps
     if (run.patches !== undefined) {
-      // The patches would not fit the tables of a node that lags behind the plan.
+      // The patches would not fit the in-memory tables of a node that lags behind the plan.
       if ((this.#deps.position() ?? -1) < position) return { state: 'preparing' }
       workers.notifyAll('setShadow', { patches: run.patches, urgentRoutes })
       run.patches = undefined

@@ -2,7 +2,7 @@ import { coreFields, defineEntity } from '../../model/tables/define.ts'
 
 /**
  * A plugin configuration for one API or all, and one consumer or all. `config` is validated by the Admin API,
- * which has the field tables of plugins.
+ * which has the plugins' config schemas.
  */
 export const plugin = defineEntity({
   name: 'plugins',
@@ -12,6 +12,7 @@ export const plugin = defineEntity({
     // Clearing it by mistake would apply the plugin to all APIs.
     api_id: {
       type: 'id',
+      // Once set, it can be changed but not cleared.
       lasting: true,
       references: 'apis',
       help: 'applies only to this API; applies to all APIs if not set',
@@ -20,6 +21,7 @@ export const plugin = defineEntity({
     config: { type: 'table', default: {}, help: "as defined by the plugin's schema" },
     enabled: { type: 'boolean', default: true },
   },
+  // A composite unique key, in which nulls count as equal.
   once: ['api_id', 'name', 'consumer_id'],
   // A request needs two lookups, regardless of the number of plugins: one for its API, which includes the
   // configurations for all

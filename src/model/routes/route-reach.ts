@@ -38,7 +38,7 @@ export function reachesOf(route: RouteRow): Reach[] {
       pathLength: Buffer.byteLength(path),
     })
     const isExact = path === `~${beginning}$`
-    return hosts.map((host) => ({ route, host, path, beginning, isWhole: isExact, tier, withinTier }))
+    return hosts.map((host) => ({ route, host, path, beginning, isExact, tier, withinTier }))
   })
 }
 
@@ -56,7 +56,7 @@ function expressionReaches(route: RouteRow, source: string): Reach[] {
       route,
       host: nameOfHost(operandIn(part, 'http.host', '==') ?? anyHost),
       beginning: exactPath ?? operandIn(part, 'http.path', '^=') ?? '',
-      isWhole: exactPath !== undefined,
+      isExact: exactPath !== undefined,
       ...expressionPriority(route.priority ?? 0),
     }
   })

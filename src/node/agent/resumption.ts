@@ -38,7 +38,7 @@ export interface ResumptionOptions {
 }
 
 export interface ResumptionDeps extends ResumptionOptions {
-  readonly refusesStale: boolean
+  readonly rejectsStale: boolean
   readonly copy: LocalCopy
   readonly log: Pick<EventLog, 'head' | 'hasBoth'>
   readonly catalog: () => Pick<AgentCatalog, 'applied' | 'loadFromCopy' | 'whenRowsRepaired'>
@@ -107,7 +107,7 @@ export class Resumption {
   get blocker(): string | undefined {
     if (this.#catchUpTarget)
       return `the copy is missing changes up to change ${this.#catchUpTarget.position}, and no other node has sent them`
-    if (this.#deps.refusesStale) return 'cluster.on_stale is refuse'
+    if (this.#deps.rejectsStale) return 'cluster.on_stale is refuse'
     if (this.#deps.mode === 'always' || this.receipts.hasLease) return undefined
     return 'writes may no longer count this node'
   }
@@ -218,9 +218,9 @@ export class Resumption {
 
   /** @param blocker  the reason why the node cannot start from its own copy */
   async #requestSponsor(blocker: string): Promise<Receipt | string> {
-    const { sponsoredStart, refusesStale } = this.#deps
+    const { sponsoredStart, rejectsStale } = this.#deps
     if (!sponsoredStart || this.#loaded) return blocker
-    if (refusesStale) return 'cluster.on_stale is refuse'
+    if (rejectsStale) return 'cluster.on_stale is refuse'
     const previous = await this.receipts.previous()
     // Without a receipt, nothing shows that the sponsor has every change that the last run has acknowledged.
     if (!previous && (await this.#hasRunBefore()))
@@ -249,8 +249,8 @@ export class Resumption {
   }
 
   async #findBlocker(receipt: Receipt, mode: StartingNode['mode']): Promise<string | undefined> {
-    const { self, circumstances, refusesStale, clock } = this.#deps
-    const applicant = { ...(await self()), circumstances: circumstances(), mode, refusesStale }
+    const { self, circumstances, rejectsStale, clock } = this.#deps
+    const applicant = { ...(await self()), circumstances: circumstances(), mode, rejectsStale }
     return findStartBlocker(receipt, applicant, clock.now())
   }
 

@@ -118,7 +118,7 @@ async function watchVault(
     plugins: () => routePlugins(setup.plugins),
     onChange() {
       onChange()
-      laterParts.workers?.notifyAll('takeVaultFiles', watcher.files)
+      laterParts.workers?.notifyAll('setVaultFiles', watcher.files)
       for (const part of laterParts.features?.parts ?? []) part.onVaultFilesChanged?.()
     },
     clock: services.clock,

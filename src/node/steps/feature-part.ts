@@ -72,7 +72,7 @@ export interface NamedParts {
      * `lack` is the reason why the node does not have the configuration that it expects yet. See
      * features/problems/expected-configuration.ts.
      */
-    readonly expected: { readonly lack: string | undefined; requireWritable(): Promise<void> }
+    readonly expected: { readonly notReadyReason: string | undefined; requireWritable(): Promise<void> }
   }
   readonly shadow: Required<Pick<RouteContext, 'sendShadowed'>>
   readonly targetHealth: { collectMarks(): Promise<unknown> }

@@ -37,7 +37,7 @@ export function statusSourcesOf(node: FeatureNode): StatusSources & { readonly p
  * configuration again, even if that has not changed.
  */
 function configurationHash({ features, agent, setup }: FeatureNode): string {
-  if (features.named('problems').expected.lack) return configHashOf(null)
+  if (features.named('problems').expected.notReadyReason) return configHashOf(null)
   const { digest } = agent.events.applied()
   return configHashOf(setup.config.role === 'data_plane' ? digest : hash('sha256', digest))
 }
@@ -52,7 +52,7 @@ function readinessOf(node: FeatureNode): { ready: boolean; reason?: string } {
     return { ready: false, reason: agent.cluster.registration.excluded.reason }
   if (isStale(node))
     return { ready: false, reason: 'configuration not confirmed up to date within cluster.max_staleness' }
-  if (expected.lack) return { ready: false, reason: expected.lack }
+  if (expected.notReadyReason) return { ready: false, reason: expected.notReadyReason }
   return { ready: true }
 }
 

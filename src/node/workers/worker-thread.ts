@@ -98,7 +98,7 @@ export class WorkerThread implements WatchedThread {
       resourceLimits: { maxYoungGenerationSizeMb: 3 * semiSpaceMb() },
     })
     const { threadId } = this.#thread
-    const ownPermits = permits.connect((replies) => this.rpc.notify('answerPermits', replies))
+    const ownPermits = permits.connect((replies) => this.rpc.notify('onPermitReplies', replies))
     const methods: AgentMethods = {
       ...rowWriter,
       count: (requests, id) =>

@@ -11,7 +11,7 @@ export interface NameResolver {
   /** Returns the SRV records, or none. */
   resolveServices(host: string): Promise<readonly SrvRecord[]>
   /** Expires the cached records of `host`. Returns false if it already did so a moment ago. */
-  askAgain?(host: string): boolean
+  reresolve?(host: string): boolean
 }
 
 export interface ResolvedAddress {

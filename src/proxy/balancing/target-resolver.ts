@@ -68,8 +68,8 @@ export class TargetResolver {
     if (report !== 'tcp' && report !== 'timeout') return
     const name = this.#names.get(host)
     // With `use_srv_name`, the host is the name in an SRV record, and the next refresh finds its addresses.
-    if (!name) this.#resolver.askAgain?.(`${host}.`)
-    else if (this.#resolver.askAgain?.(host)) void this.#refresh(host, name)
+    if (!name) this.#resolver.reresolve?.(`${host}.`)
+    else if (this.#resolver.reresolve?.(host)) void this.#refresh(host, name)
   }
 
   stop(): void {

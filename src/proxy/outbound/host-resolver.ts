@@ -47,7 +47,7 @@ const notFoundMsDefault = 5000
  * The minimum time between two lookups triggered by failed connections, and between two failed lookups of a
  * name with known addresses.
  */
-const askAgainMs = 1000
+const reresolveMs = 1000
 /**
  * For this long after a lookup got no answer, callers get the stale addresses without waiting for the next
  * lookup. After that, the name servers may well have recovered.
@@ -169,7 +169,7 @@ export class HostResolver {
     const name = host.toLowerCase()
     const now = this.#options.clock.monotonic()
     const cached = this.#cache.get(name)
-    if (!cached || now < (this.#reresolvedAt.get(name) ?? now - askAgainMs) + askAgainMs) return false
+    if (!cached || now < (this.#reresolvedAt.get(name) ?? now - reresolveMs) + reresolveMs) return false
     this.#reresolvedAt.set(name, now)
     const records = this.#services.get(name)?.records ?? []
     if (records.length > 0) this.#services.delete(name)
@@ -292,7 +292,7 @@ export class HostResolver {
   #scheduleEarlyRecheck(missing: ResolvedHost, { expiresAt }: ResolvedHost): void {
     const now = this.#options.clock.monotonic()
     if (now >= expiresAt) return
-    missing.until = Math.min(missing.until, now + askAgainMs)
+    missing.until = Math.min(missing.until, now + reresolveMs)
     missing.expiresAt = expiresAt
   }
 
@@ -301,7 +301,7 @@ export class HostResolver {
     const now = clock.monotonic()
     this.counters.add('dnsFailed', 1)
     if (!before || now >= this.#usableUntil(before)) return { ...this.#noHost(errorMs), error }
-    const until = Math.min(now + Math.max(errorMs, askAgainMs), this.#usableUntil(before))
+    const until = Math.min(now + Math.max(errorMs, reresolveMs), this.#usableUntil(before))
     return { ...before, until, failedAt: now }
   }
 

@@ -193,7 +193,7 @@ export class PluginChains {
     const complete = cachedConfig(installed, row.config)
     const config = fillConfig(plugin, complete, row, vaults)
     const problem = findConfigProblem(plugin, complete, config, phases)
-    return problem?.failsClosed
+    return problem?.closes
       ? new RowUnusable('plugin', row, problem.reason)
       : { ...installed, row, config: plugin.configOfRow?.(config, row) ?? config, vaults }
   }

@@ -16,7 +16,7 @@ export interface ConfigProblem {
    * If true, the plugin fails closed: its requests are rejected. Loggers, and limits that have
    * `fault_tolerant`, report their failure and let the requests pass.
    */
-  readonly failsClosed: boolean
+  readonly closes: boolean
 }
 
 export const notInstalled = 'this node does not have the plugin'
@@ -65,9 +65,9 @@ export function findConfigProblem(
   const isNeeded = (path: string) => plugin.needsReference?.(path, filled) ?? true
   const mayInterfere = mayEnforce(plugin, filled) && !(phases && onlyLogs(phases))
   const lacking = fields && mayInterfere && findUnresolvedReference(fields, complete, filled, isNeeded)
-  if (lacking) return { reason: `${lacking.field} ${lacking.reason}`, failsClosed: true }
+  if (lacking) return { reason: `${lacking.field} ${lacking.reason}`, closes: true }
   const missing = filled !== complete && embeddedValuesOf(filled).find(([, value]) => value === null)
-  if (missing) return { reason: `${missing[0]} has no valid value`, failsClosed: true }
+  if (missing) return { reason: `${missing[0]} has no valid value`, closes: true }
   const storedProblem = plugin.checkStored?.(filled)
   // An authentication plugin without its secret might accept an empty one, or the vault reference itself.
   const secret = findUnusableSetting(fields ?? plugin.config, complete, filled)
@@ -79,7 +79,7 @@ export function findConfigProblem(
   )
   return {
     reason,
-    failsClosed: storedProblem !== undefined || (canReject && filled.fault_tolerant === undefined),
+    closes: storedProblem !== undefined || (canReject && filled.fault_tolerant === undefined),
   }
 }
 

@@ -38,22 +38,25 @@ export function functionPhases<Config>(
   const invoke = invoker(client)
   return {
     access(request, config, tools) {
+      // The cache or another function will already respond.
       if (isSourceFinal(request)) return
       request.substitute = {
         kind: 'function',
         plugin: tools.plugin.name,
         async prepare() {
           await request.readBody()
-          // A key may have been revoked during the upload, and a call cannot be undone.
+          // A key may have been revoked during the upload, and a call cannot be undone. If a row that
+          // the request has looked up has changed, this throws, and the request is matched again.
           attemptOf(tools).resume()
         },
-        async call(lines) {
-          const names = Object.keys(lines.toObject())
-          const headers = Object.fromEntries(names.map((name) => [name, lines.all(name)]))
+        async call(upstreamHeaders) {
+          const names = Object.keys(upstreamHeaders.toObject())
+          const headers = Object.fromEntries(names.map((name) => [name, upstreamHeaders.all(name)]))
           try {
             const response = toFunctionResponse(
               await invoke(request, { headers, body: await request.readBody() }, config),
             )
+            // The response counts against the worker's memory budget for bodies.
             holdBodyOf(request).count(response.body.length)
             return response
           } catch (error) {

@@ -110,8 +110,8 @@ export class KnownLimits {
     const heldAt = (age: number) => held[age - ageOf(record.at)] ?? { passed: 0, sent: 0, stored: 0 }
     const [current, previous] = [heldAt(0), heldAt(1)]
     const ageMs = Math.max(0, now - at)
-    const arisen = [current, previous][ageOf(now - ageMs)]
-    const known = { current, previous, arisen, ageMs, seconds, leftMs: leftMsOf(now), marks }
+    const callWindow = [current, previous][ageOf(now - ageMs)]
+    const known = { current, previous, callWindow, ageMs, seconds, leftMs: leftMsOf(now), marks }
     change(known)
     writeWindow(record, 0, current)
     writeWindow(record, 1, previous)

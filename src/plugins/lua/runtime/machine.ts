@@ -83,7 +83,7 @@ export class Machine<Context> {
       mayWait,
       awaited: undefined,
       outcome: undefined,
-      ending: undefined,
+      termination: undefined,
     }
     try {
       this.stack.push(coroutine.L, fn)

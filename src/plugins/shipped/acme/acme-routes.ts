@@ -1,10 +1,10 @@
 // The plugin's Admin API routes, as in Kong.
 import type { AdminHost, AdminRoute } from '../../api/admin.ts'
 import { Refusal } from '../../api/plugin.ts'
-import type { CertificateManager } from './certificate-manager.ts'
+import type { CertificateRenewer } from './certificate-renewer.ts'
 
-/** A node has a certificate manager while the plugin is configured. */
-export const certificateManagers = new WeakMap<AdminHost, Promise<CertificateManager>>()
+/** A node has a certificate renewer while the plugin is configured. */
+export const certificateRenewers = new WeakMap<AdminHost, Promise<CertificateRenewer>>()
 
 const notConfigured = 'The acme plugin is not configured.'
 
@@ -21,12 +21,12 @@ export const acmeRoutes: readonly AdminRoute[] = [
       502: 'The order failed.',
     },
     async handle({ body }, host) {
-      const manager = await managerOf(host)
+      const renewer = await renewerOf(host)
       if (typeof body.host !== 'string') throw new Refusal(400, 'host must be provided')
       if (String(body.test_http_challenge_flow) === 'true')
         throw new Refusal(400, "test_http_challenge_flow is not supported: try the issuer's staging api_uri")
       const name = body.host.toLowerCase()
-      return (await manager.orderNow(name))
+      return (await renewer.orderNow(name))
         ? { status: 201, body: { message: `certificate for host ${name} is created` } }
         : { status: 202, body: { message: `certificate for host ${name} is being ordered` } }
     },
@@ -37,7 +37,7 @@ export const acmeRoutes: readonly AdminRoute[] = [
     summary: 'Renew certificates that are due and retry failed orders immediately',
     responses: { 202: 'The nodes will check each name.', 404: notConfigured },
     async handle(_request, host) {
-      await (await managerOf(host)).checkNow()
+      await (await renewerOf(host)).checkNow()
       return { status: 202, body: { message: 'Renewal process started successfully' } }
     },
   },
@@ -46,7 +46,7 @@ export const acmeRoutes: readonly AdminRoute[] = [
     path: '/acme/certificates',
     summary: 'List the certificates obtained by the acme plugin',
     responses: { 200: 'The certificates, without their keys.', 404: notConfigured },
-    handle: async (_request, host) => ({ status: 200, body: { data: (await managerOf(host)).describe() } }),
+    handle: async (_request, host) => ({ status: 200, body: { data: (await renewerOf(host)).describe() } }),
   },
   {
     method: 'get',
@@ -55,15 +55,15 @@ export const acmeRoutes: readonly AdminRoute[] = [
     parameters: { host: 'The host name that the certificate is for.' },
     responses: { 200: 'The certificate, without its key.', 404: 'The host has no such certificate.' },
     async handle({ params }, host) {
-      const data = (await managerOf(host)).describe().find((one) => one.host === params.host?.toLowerCase())
+      const data = (await renewerOf(host)).describe().find((one) => one.host === params.host?.toLowerCase())
       if (!data) throw new Refusal(404, 'Certificate for host not found')
       return { status: 200, body: { data } }
     },
   },
 ]
 
-function managerOf(host: AdminHost): Promise<CertificateManager> {
-  const manager = certificateManagers.get(host)
-  if (!manager) throw new Refusal(404, 'The acme plugin is not configured')
-  return manager
+function renewerOf(host: AdminHost): Promise<CertificateRenewer> {
+  const renewer = certificateRenewers.get(host)
+  if (!renewer) throw new Refusal(404, 'The acme plugin is not configured')
+  return renewer
 }

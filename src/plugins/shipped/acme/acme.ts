@@ -1,5 +1,5 @@
 // Obtains certificates from an ACME server such as Let's Encrypt (RFC 8555), once for the cluster. Workers
-// only respond to the challenges. The main threads order and renew (certificate-manager.ts), and load that
+// only respond to the challenges. The main threads order and renew (certificate-renewer.ts), and load that
 // code once the plugin is configured.
 
 import { withoutCloud } from '../../../model/edition-defaults.ts'
@@ -11,7 +11,7 @@ import { defineShippedPlugin } from '../../api/shipped.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { acmeAccounts, acmeChallenges, acmeOrders } from './acme-entities.ts'
 import { acmeFields, warnOfConfig } from './acme-fields.ts'
-import { acmeRoutes, certificateManagers } from './acme-routes.ts'
+import { acmeRoutes, certificateRenewers } from './acme-routes.ts'
 
 const challengePath = /^\/\.well-known\/acme-challenge\/([\w-]{22,256})$/
 
@@ -50,12 +50,12 @@ export const acme = defineShippedPlugin({
   },
   adminRoutes: acmeRoutes,
   async backgroundJob(host, tools) {
-    const manager = import('./certificate-manager.ts').then(
-      ({ CertificateManager }) => new CertificateManager(host, tools),
+    const renewer = import('./certificate-renewer.ts').then(
+      ({ CertificateRenewer }) => new CertificateRenewer(host, tools),
     )
-    certificateManagers.set(host, manager)
-    tools.signal.addEventListener('abort', () => certificateManagers.delete(host))
-    await (await manager).run()
+    certificateRenewers.set(host, renewer)
+    tools.signal.addEventListener('abort', () => certificateRenewers.delete(host))
+    await (await renewer).run()
   },
   phases: {
     rewrite({ incoming }, _config, { catalog }) {

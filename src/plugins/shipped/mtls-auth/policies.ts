@@ -19,7 +19,7 @@ export function meetsPolicies(leaf: X509Certificate, issuers: readonly X509Certi
   const [trusted, ...between] = issuers.toReversed() as [X509Certificate, ...X509Certificate[]]
   // RFC 5280 leaves the trusted certificate out, but a critical `requireExplicitPolicy` must not be ignored.
   const isBinding = fieldsOf(trusted).extensions.get(extensionIds.policyConstraints)?.isCritical
-  let limits = { ...limitsOf(trusted), ...(!isBinding && { untilDemand: Infinity }) }
+  let limits = { ...limitsOf(trusted), ...(!isBinding && { explicitPolicy: Infinity }) }
   let expected: ReadonlySet<string> = new Set([anyPolicy])
   for (const authority of between) {
     const valid = validPolicies(authority, expected, limits.anyPolicy > 0 || isSelfIssued(authority))
@@ -42,7 +42,11 @@ function limitsOf(certificate: X509Certificate): Limits {
 function limitsBelow(authority: X509Certificate, above: Limits): Limits {
   const own = limitsOf(authority)
   const lower = (name: keyof Limits) => Math.min(own[name], above[name] - (isSelfIssued(authority) ? 0 : 1))
-  return { explicitPolicy: lower('untilDemand'), mappings: lower('mappings'), anyPolicy: lower('anyPolicy') }
+  return {
+    explicitPolicy: lower('explicitPolicy'),
+    mappings: lower('mappings'),
+    anyPolicy: lower('anyPolicy'),
+  }
 }
 
 /**

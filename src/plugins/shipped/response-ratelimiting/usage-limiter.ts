@@ -100,7 +100,7 @@ export function namedCountersOf(
   // Names contain no space, so the combination is unique.
   return namedLimits(config.limits ?? {}).map(([name, limits]) => ({
     name,
-    ask: { table, api, identifier: `${name} ${identifier}`, limits },
+    counter: { table, api, identifier: `${name} ${identifier}`, limits },
   }))
 }
 

@@ -1,4 +1,4 @@
-// Orders and renews the certificates of all configured host names. Each node runs a manager, which leases the
+// Orders and renews the certificates of all configured host names. Each node runs a renewer, which leases the
 // names that are due, one at a time (order-lease.ts).
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -29,7 +29,7 @@ const pauseMs = 250
 /** `POST /acme` responds in under a minute, after which many clients and load balancers time out. */
 const requestLimitMs = 50_000
 
-export class CertificateManager {
+export class CertificateRenewer {
   readonly #host: AdminHost
   readonly #tools: JobTools
   readonly #deps: RenewalDeps
