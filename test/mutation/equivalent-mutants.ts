@@ -40,7 +40,7 @@ export const equivalences: readonly Equivalence[] = [
   },
   {
     file: 'src/plugins/kit/secret-links.ts',
-    ids: ['01ea90aee5'],
+    ids: ['5fd289fc4c'],
     reason:
       'The pattern for & loses its anchor, but the text is split before each &, so a piece can only have one at its start.',
   },
@@ -58,7 +58,7 @@ export const equivalences: readonly Equivalence[] = [
   },
   {
     file: 'src/plugins/shipped/oauth2/endpoints.ts',
-    ids: ['a85fe0e6ee'],
+    ids: ['e23953fe55'],
     reason: 'The call without ?. cannot throw, since no scope is requested when none is configured.',
   },
 ]

@@ -55,13 +55,13 @@ export const accessScope: Scope = {
       'unit/proxy/routing/plans/plugin-scopes',
       'integration/plugins/api/{custom-plugins,plugin-interface,plugin-protocols,plugin-waits,plugins}',
       'integration/plugins/lua/lua-rewrite',
-      'integration/plugins/shipped/{acl,key-auth,stand-ins}',
+      'integration/plugins/shipped/{acl,key-auth,substitutes}',
       'integration/proxy/{access-runs,consumer-groups,explain,vault-references}',
     ],
   },
   'Admin API roles': {
     sources: [
-      'admin/server/{guard,known-tokens,rights,token-connections,user-request}',
+      'admin/server/{access-control,known-tokens,rights,token-connections,user-request}',
       'base/admin-token',
       'features/users/{person,sign-in-issuer,sign-in-routes,user-api,user-routes,user-source}',
       'node/control/{local-user,token}',
@@ -69,7 +69,7 @@ export const accessScope: Scope = {
       'settings/admin-tokens',
     ],
     tests: [
-      'unit/admin/server/{guard,known-tokens,rights,token-connections,user-request}',
+      'unit/admin/server/{access-control,known-tokens,rights,token-connections,user-request}',
       'unit/base/admin-token',
       'unit/features/person',
       'unit/features/user-source',
@@ -118,9 +118,9 @@ export const accessScope: Scope = {
   },
   encryption: {
     sources: [
-      'base/{keyring,sealed-row,unopened-rows}',
+      'base/{keyring,sealed-row,undecryptable-rows}',
       'base/os/spool',
-      'catalog/opened-rows',
+      'catalog/decrypted-rows',
       'catalog/local-copy/copy-sealing',
       'datastore/keyring/*',
       'datastore/postgres/sealing{,-source}',
@@ -129,10 +129,10 @@ export const accessScope: Scope = {
     ],
     tests: [
       'unit/base/os/spool',
-      'unit/base/unopened-rows',
+      'unit/base/undecryptable-rows',
       'unit/base/{keyring,sealed-row}',
       'unit/catalog/local-copy/copy-sealing',
-      'unit/catalog/opened-rows',
+      'unit/catalog/decrypted-rows',
       'unit/datastore/postgres/sealing',
       'unit/model/tables/secret-hash',
       'unit/node/host/sealed-columns',
@@ -158,7 +158,7 @@ export const accessScope: Scope = {
   'stamps and sponsors': {
     sources: [
       'catalog/{applied-history,checked-reads,direct-reads}',
-      'catalog/cache/{floor,single-flight}',
+      'catalog/cache/{min-position,single-flight}',
       'cluster/membership/sponsorships',
       'node/agent/sponsor{,ed-start}',
       'proxy/pipeline/read-consistency',

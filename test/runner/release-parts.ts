@@ -73,7 +73,7 @@ const parts: Readonly<Record<string, Part>> = {
   outages: {
     needs: ['pgbouncer', 'postgresql'],
     files: [
-      'clients/{sick-postgres,unusable-postgres,postgres-full,restores,emptied-database,former-copy,restarts}',
+      'clients/{sick-postgres,unusable-postgres,postgres-full,restores,emptied-database,previous-copy,restarts}',
       'system/catalog/{resume,full-disk}',
       'system/hybrid/{sponsored-writes,catch-up}',
       'system/settings/postgres-roles',

@@ -160,7 +160,7 @@ describe("token budgets compared with the provider's bill", () => {
     },
   }
 
-  it('keeps a correction that follows a restart of Postgres', async () => {
+  it('keeps a correction of the usage through the Admin API that follows a restart of Postgres', async () => {
     await addBudget('corrected', 'cluster')
     const usage = (method: string, body?: JsonObject) =>
       controlPlane.askGateway(method, usageOf('corrected', 'team'), body)

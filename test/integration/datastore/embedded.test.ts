@@ -424,7 +424,7 @@ describe('embedded Postgres', () => {
     })
   })
 
-  it('ignores a user whose process was killed @slow', async () => {
+  it('stops after its last node, although another node was killed without releasing it @slow', async () => {
     const child = await startUserProcess(dir)
     const mine = user()
     const address = await mine.start()

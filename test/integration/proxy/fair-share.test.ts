@@ -259,7 +259,7 @@ describe('a worker at its connection limit', () => {
       expect(await requestHttp2(session, { ':path': '/well' })).to.include({ status: 200 })
     })
 
-    it('connections of a stream route while others are still connecting', async () => {
+    it('connections of a stream route while earlier ones that still run plugins hold all slots', async () => {
       const { calls, plugin } = hangingPlugin()
       await start(4, { plugins: [plugin] })
       const port = await openStreamListener(false)

@@ -73,7 +73,7 @@ describe('simulated cluster with local copies', () => {
       expect(disk.peek('copy')).to.not.equal(undefined)
     }))
 
-  it('does not start from the copy with on_stale: reject, even with `always`', () =>
+  it('does not start from the copy with on_stale: refuse, even with `always`', () =>
     scenario(
       3,
       (playing) => {

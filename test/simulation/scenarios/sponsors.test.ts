@@ -209,7 +209,7 @@ describe('a simulated data plane with a sponsor @slow', () => {
         { copy: { ...copy, start: mode } },
       ))
 
-  it('waits with on_stale: reject', () =>
+  it('does not start from the copy of a control plane with on_stale: refuse', () =>
     inOutage(
       ({ node, run, start }) => {
         start()

@@ -33,7 +33,7 @@ describe('the pages for contributors', () => {
     const named = ['contributing', 'releasing'].flatMap(
       (name) => pageOf(name).match(/(?<=`)(src|test|migrations|docs)\/[\w./-]+(?=`)/g) ?? [],
     )
-    const tree = String(pageOf('architecture').split('## Subdirectories')[1])
+    const tree = String(readFileSync(join(root, 'src/README.md'), 'utf8').split('## Subdirectories')[1])
     const parents: string[] = []
     for (const [, indent = '', name = ''] of tree.matchAll(/^( {0,4})([\w-]+)\//gm)) {
       parents.splice(indent.length / 2, Infinity, name)

@@ -28,7 +28,7 @@ const onFirstUse = [
   'src/plugins/servers/server-',
   'src/node/host/server-',
   'src/features/plugin-servers/supervisor.ts',
-  'src/plugins/shipped/acme/certificate-manager.ts',
+  'src/plugins/shipped/acme/certificate-renewer.ts',
   'src/plugins/shipped/acme/issuer.ts',
   'src/cli/dev/dev.ts',
   'src/testing/',

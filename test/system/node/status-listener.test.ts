@@ -5,6 +5,7 @@ import { expect } from 'chai'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { troopOn } from '../../support/node/sponsoring.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
 describe('status_listen', () => {
@@ -50,6 +51,7 @@ describe('status_listen', () => {
     expect((await ask('/ready')).body)
       .to.contain('waits for Postgres')
       .and.not.contain(database.user)
+    expect(JSON.parse(await troopOn(node, 'status', '--json')).status).to.not.have.property('sponsor')
 
     wire.onRequest = () => {}
     await started

@@ -62,7 +62,7 @@ describe('a write batch', () => {
       expect(await run([{}, { accepts: false }, {}])).deep.equal(['0', '1', '2'])
     })
 
-    it('delays writes from the second consecutive connection until no connection is waiting', async () => {
+    it('delays all socket writes once two connections are accepted in a row, until none is waiting', async () => {
       expect(await run([{}, {}, {}, { accepts: false }])).deep.equal(['0', '', '', '123'])
     })
 

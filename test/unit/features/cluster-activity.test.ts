@@ -10,7 +10,7 @@ function bucketsOf(requests: Readonly<Record<number, number>>): number[] {
 
 async function latenciesOf(total: readonly number[], gatewayBuckets: readonly number[]) {
   const value = { minutes: [], recent: { counts: countsOf(0, 0, total), perSecond: 0 }, gatewayBuckets }
-  const cluster = { name: 'a', ask: async () => new Map([['a', { value }]]) }
+  const cluster = { name: 'a', queryAll: async () => new Map([['a', { value }]]) }
   const traffic = await new ClusterActivity({ cluster } as unknown as ClusterActivityDeps).traffic(undefined)
   return [traffic.recent.p99_ms, traffic.gateway_p99_ms]
 }

@@ -16,7 +16,7 @@ describe('ending requests on all nodes', () => {
       ['hanging', { value: { ...counts, isComplete: false } }],
     ])
     const cluster = {
-      ask: async () => replies,
+      queryAll: async () => replies,
       head: () => Promise.reject(new Error()),
       headPosition: 9,
     }
@@ -37,7 +37,7 @@ describe('ending requests on all nodes', () => {
     const clock = new ManualClock()
     const asked: unknown[] = []
     const cluster = {
-      async ask(_method: string, params: unknown) {
+      async queryAll(_method: string, params: unknown) {
         asked.push(params)
         return new Map()
       },

@@ -6,10 +6,10 @@ const up = (target: string, fields = {}) => ({
   target,
   weight: 100,
   tier: 0,
-  memory: { isAvailable: true },
+  state: { isAvailable: true },
   ...fields,
 })
-const down = (target: string, fields = {}) => up(target, { memory: { isAvailable: false }, ...fields })
+const down = (target: string, fields = {}) => up(target, { state: { isAvailable: false }, ...fields })
 const kept = (target: string, fields = {}) => ({
   target,
   weight: 100,

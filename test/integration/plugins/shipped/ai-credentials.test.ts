@@ -360,7 +360,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     await expectNoExtras(caller)
   })
 
-  it("stay in the gateway if a global rewrite checks them, in addition to the route's own configuration", async () => {
+  it('do not reach the provider if a global Lua rewrite checks them, although the route has its own snippet', async () => {
     await useRewrite(luaCheck, { 'pre-function': { log: ['return'] } })
     expect((await send({})).statusCode).equal(401)
     await expectNoExtras({ headers: { authorization: 'Bearer gateway-key' } })

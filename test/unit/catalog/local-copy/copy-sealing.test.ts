@@ -86,7 +86,7 @@ describe('an encrypted local copy', () => {
 
   it('replaces an unencrypted copy, which serves lookups until then', async () => {
     folder.commit('newest', clear, [write])
-    folder.beginSuccessor()
+    folder.beginNextCopy()
     folder.commit('newest', sealed, [write])
     expect(folder.find('former', 'keys', 0, ['keys:s3cret']).value).to.deep.equal([image])
     expect(await diskShowsSecret()).to.equal(true)

@@ -69,7 +69,7 @@ class Disk implements CopyStorage {
   readState: CopyStorage['readState'] = async () => this.file.readState()
   findTampering: CopyStorage['findTampering'] = async () => this.file.findTampering()
   connect: CopyStorage['connect'] = () => expect.fail('these tests have no worker')
-  beginNextCopy: CopyStorage['beginNextCopy'] = async () => this.file.beginSuccessor()
+  beginNextCopy: CopyStorage['beginNextCopy'] = async () => this.file.beginNextCopy()
   promote: CopyStorage['promote'] = async (keepsPrevious, which) => this.file.promote(keepsPrevious, 0, which)
   clearIncoming: CopyStorage['clearIncoming'] = async () => this.file.clearIncoming()
   incoming: CopyStorage['incoming'] = {

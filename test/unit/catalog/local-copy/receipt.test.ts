@@ -310,7 +310,7 @@ describe('ReceiptFile', () => {
 
     it('reports the missing key, and survives being written back without it', async () => {
       const unopened = (await file.read()) as Receipt
-      const applicant = { ...registration, circumstances: {}, mode: 'always', refusesStale: false } as const
+      const applicant = { ...registration, circumstances: {}, mode: 'always', rejectsStale: false } as const
       expect(findStartBlocker(unopened, applicant, 0)).to.include('sealed with the key 40ea3131233fbb1d')
       await file.write(unopened)
       expect(await readReceipt(path, seal.copyId, keyring)).to.deep.equal(withSecret)

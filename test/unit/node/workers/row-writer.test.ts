@@ -100,7 +100,7 @@ describe('writes of plugins', () => {
     expect(await writer.insert(consumer, { username: 'eve' })).include({ username: 'eve' })
   })
 
-  it('replace a row only once, keep common columns, and do not publish unlogged rows', async () => {
+  it('exchange a row for another only once, copy the columns that both have, and do not publish unlogged rows', async () => {
     await writer.insert(code, { custom_id: '7', code: 'secret' })
     expect(published).deep.equal([])
     const give = () => writer.exchange(code, { code: 'secret' }, consumer, { username: 'eve' })

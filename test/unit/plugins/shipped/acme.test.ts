@@ -7,7 +7,7 @@ import type { JobFailure, JobRows, JobTools } from '../../../../src/plugins/api/
 import type { HttpCall } from '../../../../src/plugins/kit/http/http-client.ts'
 import { acme } from '../../../../src/plugins/shipped/acme/acme.ts'
 import type { AcmeConfig } from '../../../../src/plugins/shipped/acme/acme-fields.ts'
-import { CertificateManager } from '../../../../src/plugins/shipped/acme/certificate-manager.ts'
+import { CertificateRenewer } from '../../../../src/plugins/shipped/acme/certificate-renewer.ts'
 import { IssuerRefusal } from '../../../../src/plugins/shipped/acme/errors.ts'
 import { wantedNames } from '../../../../src/plugins/shipped/acme/host-names.ts'
 import { Issuer } from '../../../../src/plugins/shipped/acme/issuer.ts'
@@ -113,7 +113,7 @@ describe('the renewal job of acme', () => {
         return {}
       },
     }
-    await new CertificateManager(
+    await new CertificateRenewer(
       { clock } as unknown as AdminHost,
       { ...tools, ...others } as unknown as JobTools,
     ).run()

@@ -144,7 +144,7 @@ describe('the headers that custom code sets for a provider', () => {
       caller = { ...caller, ...identified }
       return turn
     })
-    const members = { turns: turns.slice(recordedFrom), headers: headersFrom(fields), ...caller }
+    const members = { accessSnapshots: turns.slice(recordedFrom), headers: headersFrom(fields), ...caller }
     const credentials = credentialsOf(
       changes.map(([step]) => step),
       sent,
@@ -155,7 +155,7 @@ describe('the headers that custom code sets for a provider', () => {
     return Object.fromEntries(credentials.setByCustomCode(headersOf, (name) => name === 'x-key'))
   }
 
-  it('are those that no shipped plugin has set or replaced', () => {
+  it('exclude the headers that a shipped plugin has set or replaced', () => {
     const cors = shipped('cors')
     expect(
       setBy([

@@ -76,7 +76,7 @@ describe('HealthMonitor', () => {
     expect([chosen, shared.isRemoved]).to.deep.equal(['10.0.0.2', true])
   })
 
-  it('keeps a removed upstream for requests that were matched before, until the write has settled', async () => {
+  it('keeps a removed upstream for requests that were matched before, until the grace period for requests in flight has ended', async () => {
     const balancing = connect(1)
     update('a', { '10.0.0.1:80': 1 })
     monitor.update([], ['a'], true)
@@ -88,7 +88,7 @@ describe('HealthMonitor', () => {
     expect([balancing.find('a'), target.state.isRemoved]).to.deep.equal([undefined, true])
   })
 
-  it('keeps the previous name of an upstream that is renamed with its service, until the write has settled', async () => {
+  it('keeps the previous name of an upstream that is renamed with its service, until the grace period for requests in flight has ended', async () => {
     const balancing = connect(1)
     update('a', { '10.0.0.1:80': 1 })
     const upstream = upstreamRow('b', { id: 'a' })

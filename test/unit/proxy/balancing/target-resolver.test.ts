@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
 import type { ResolvedAddress } from '../../../../src/proxy/balancing/srv-records.ts'
 import { TargetResolver } from '../../../../src/proxy/balancing/target-resolver.ts'
+import type { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 /** Answers of a name server; a string is the code of an error. */
@@ -62,6 +63,19 @@ describe('TargetResolver', () => {
     await refresh()
     expect(seen.length).to.equal(2)
     expect(clock.pending).to.equal(0)
+  })
+
+  it('looks up a name again as soon as a connection to it fails', async () => {
+    const expired: string[] = []
+    // `satisfies` ties the fake to the real resolver, since the method is optional in `NameResolver`.
+    const expiry = { reresolve: (host) => expired.push(host) > 0 } satisfies Pick<HostResolver, 'reresolve'>
+    Object.assign(answers, expiry)
+    answers.addresses = ['10.0.0.1']
+    await follow()
+    answers.addresses = ['10.0.0.2']
+    resolver.onFailure('a.test', { report: 'tcp' } as never)
+    await nextTurn()
+    expect([expired, last()]).to.deep.equal([['a.test'], ['10.0.0.2']])
   })
 
   it('keeps addresses while name servers fail, but not when the name no longer exists', async () => {

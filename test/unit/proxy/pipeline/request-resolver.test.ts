@@ -607,7 +607,7 @@ describe('RequestResolver', () => {
     const deferred: Readonly<Record<string, object>> = {
       afterAccess: { afterAccess: fail },
       lastAccess: { lastAccess: fail },
-      'the preparation of a stand-in': { standIn: { kind: 'cache', plugin: 'owner', prepare: fail } },
+      'the preparation of a stand-in': { substitute: { kind: 'cache', plugin: 'owner', prepare: fail } },
     }
     for (const [title, members] of Object.entries(deferred))
       it(`attributes a failure in ${title} to its owner`, async () => {

@@ -9,7 +9,7 @@ describe('the manual health overrides of targets', () => {
       ['hub', { value: [mark] }],
       ['edge_data-plane_1', { value: [7] }],
     ])
-    const cluster = { members: () => [], ask: async () => replies }
+    const cluster = { members: () => [], queryAll: async () => replies }
     expect(await new HealthOverrides({} as never).collect(cluster)).to.deep.equal([mark])
   })
 

@@ -17,7 +17,7 @@ describe('WaitingRoom of a start in the background', () => {
       report: () => {},
       services: { ...parts, clock },
     })
-    const delay = { error: new DatastoreAway(undefined), obstacle: undefined, isCatchingUp: false }
+    const delay = { error: new DatastoreAway(undefined), blocker: undefined, isCatchingUp: false }
     const waitAfter = (ms: number) => {
       clock.advance(ms)
       return room.wait(delay).then(
