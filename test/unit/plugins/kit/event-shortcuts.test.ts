@@ -85,7 +85,7 @@ describe('the shortcuts for server-sent events', () => {
     filter.add([key])
     const chunks = [`data: {"text":"${'y'.repeat(17_000)}`, 'y"}\n\n', `data: {"detail":"bad ${key}"}\n\n`]
     const outputs = await outputsOf(
-      (body) => filter.cleanAnswer(body, 'text/event-stream'),
+      (body) => filter.cleanCompletion(body, 'text/event-stream'),
       chunks.map((chunk) => Buffer.from(chunk)),
     )
     expect(outputs.at(-1)).to.include('bad REDACTED')
