@@ -23,7 +23,9 @@ export class History extends TroopCommand {
   static override summary = 'Show who changed what, and when'
   static override description =
     "Lists one entry per transaction, oldest first, with secrets masked. An entity's history includes " +
-    'its children, such as the routes and plugins of a service, and follows it across renames.'
+    'its children, such as the routes and plugins of a service, and follows it across renames. ' +
+    'The author is a user or token, or else the client address. Cluster membership changes and migrations ' +
+    'appear only in the Admin UI and the event stream.'
   static override examples = [
     'troop history',
     'troop history route orders-write',

@@ -28,7 +28,9 @@ export class Undo extends ApplyingCommand {
   static override summary = 'Undo changes across the cluster'
   static override description =
     'Shows the planned changes, asks for confirmation before deleting anything or opening up access, ' +
-    'and applies all changes in a single transaction. Use "troop history" to find the change to undo.'
+    'and applies all changes in a single transaction. Use "troop history" to find the change to undo. ' +
+    '--by and --tags select whole changes from a range or --since. Undo a range that is too large in ' +
+    'parts, newest first.'
   static override examples = [
     'troop undo 10432',
     'troop undo 10428..10432 --dry-run',

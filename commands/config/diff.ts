@@ -39,7 +39,7 @@ export class ConfigDiff extends TroopCommand {
   static override description =
     'Shows the changes needed to get from the first argument to the second. Each argument is ' +
     `${momentForms}; the second can also be one or more files. A single argument is compared with the ` +
-    'current configuration.'
+    'current configuration. Write a file that is named like a number as ./10400.'
   static override examples = [
     'troop config diff 2h',
     'troop config diff 10400 10432',

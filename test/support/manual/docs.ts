@@ -221,7 +221,7 @@ function hostilePage(): string {
 
 \`test/integration/proxy/protocols/hostile-requests.test.ts\` sends each of these ${count} requests byte for byte over a connection of its own. Each is an
 attack, or a request that servers interpret differently. The upstream parses strictly by RFC 9112 and must receive what
-the table says. [Proxying](../../../../../docs/reference/proxying.md#which-requests-are-refused) has the rules.
+the table says. [Proxying](../../../../../docs/reference/proxying.md#which-requests-are-rejected) has the rules.
 
 *Upstream* is the request line that the upstream receives: \`–\` for none, *broken off* for a request that never completes.
 *Connection* is the client's, after the response. \`Host: test\` is left out where it is the only Host.

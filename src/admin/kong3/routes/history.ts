@@ -54,7 +54,11 @@ const historyParameters = [
     flag,
   ),
   queryParameter('size', 'changes per page', count.default(defaultPageSize)),
-  queryParameter('rows', 'entities to return per change', count.default(defaultRowsPerChange)),
+  queryParameter(
+    'rows',
+    `entities to return per change; \`size\` times \`rows\` can be at most ${maxRowsPerPage}`,
+    count.default(defaultRowsPerChange),
+  ),
   queryParameter('skip', 'entities to skip in each change', count),
   showSecrets,
 ]
