@@ -63,6 +63,18 @@ const families: readonly (readonly [paths: RegExp, meaning: string])[] = [
     'Lua code that runs in this [phase](../lua.md#phases).',
   ],
   [/^pem\.(private|public)_key$/, 'The private and public keys in PEM format.'],
+  [
+    /^enable_(authorization_code|implicit_grant|client_credentials|password_grant)$/,
+    'Enables this grant. At least one grant must be enabled.',
+  ],
+  [
+    /^validate_request_(uri|query|header)_params$/,
+    'Checks path parameters, query parameters, and header and cookie parameters, respectively.',
+  ],
+  [
+    /^(query|header)_parameter_check$/,
+    'Rejects query parameters or headers that the operation does not declare.',
+  ],
   [/^static_tags\[\]\.(name|value)$/, 'The name and value of the tag.'],
 ]
 

@@ -94,7 +94,8 @@ function defaultOf({ default: usual, required, auto, elements }: Field, optional
   if (usual === undefined || usual === null) return required ? demand : '–'
   if (!Array.isArray(usual)) return inCode([usual])
   if (usual.length === 0) return '–'
-  return usual.length === elements?.one_of?.length ? 'all' : inCode(usual)
+  const choices = (elements?.fields?.name ?? elements)?.one_of
+  return usual.length === choices?.length ? 'all' : inCode(usual)
 }
 
 /** Records, such as metrics, are shown by their name. */

@@ -64,9 +64,7 @@ export const pluginPages = gatewayPlugins
       const own = fieldsSection(name)
       const others = Object.keys(hostPages)
         .filter((other) => hostPages[other] === name && fieldsSection(other) !== own)
-        .map(
-          (other) => `\n<a id="fields-of-${other}"></a>\n\n### ${other} fields\n\n${fieldsSection(other)}\n`,
-        )
+        .map((other) => `\n### ${other} fields\n\n${fieldsSection(other)}\n`)
       return `${text}${fieldsHeading}${own}\n${others.join('')}`
     },
   }))
