@@ -41,14 +41,16 @@ export interface DataPlaneSource {
 
 const briefDataPlane = z.object({
   hostname: text,
-  ip: text,
+  ip: text.describe("the data plane's own address, even behind NAT"),
   last_seen: count.describe('Unix time in seconds'),
   config_hash: text.describe("same as `configuration_hash` in the data plane's `/status`"),
 })
 const dataPlane = briefDataPlane.extend({
   id: text,
   updated_at: count,
-  ttl: count.describe('seconds until an unresponsive data plane is removed'),
+  ttl: count.describe(
+    'seconds until an unresponsive data plane is removed; 0 if it is sponsored, and only listed while connected',
+  ),
   version: text.describe('the Kong version'),
   sync_status: z
     .enum(['normal', 'plugin_set_incompatible', 'unknown'])

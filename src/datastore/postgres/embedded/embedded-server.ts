@@ -418,7 +418,7 @@ export class EmbeddedServer {
     throw new EmbeddedPostgresFailed(
       `the data in ${this.dir} was created by Postgres ${found}, but this is Postgres ${major}`,
       {
-        hint: 'dump it with the troop version that created it and restore the dump (docs/reference/operating.md, "Update"), or set postgres.embedded_dir to a new directory',
+        hint: 'dump it with the troop version that created it and restore the dump (docs/reference/operating.md, "Database migrations and updates"), or set postgres.embedded_dir to a new directory',
       },
     )
   }
