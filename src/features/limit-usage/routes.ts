@@ -60,10 +60,18 @@ const operation = {
     ),
     pathParameter(
       'caller',
-      "the value selected by the plugin's `limit_by` or `identifier`, such as a consumer's username or id",
+      "the value selected by the plugin's `limit_by` or `identifier`: the name or id of a consumer, " +
+        'consumer group, service or route, a credential id, an IP address, a header value or a URL-encoded ' +
+        'path. Requests that lack the header cannot be looked up. With `compound_identifier`, it is the ' +
+        'consumer if the list includes it, and otherwise the first entry',
     ),
     ...['credential', 'ip', 'service', 'route', 'header', 'path', 'consumer-group'].map((name) =>
-      queryParameter(name, 'the value for this part of a `compound_identifier`', text),
+      queryParameter(
+        name,
+        "the value for this part of a `compound_identifier`; default: the plugin's own route, service, " +
+          'consumer group or `path`',
+        text,
+      ),
     ),
   ],
   responses: {

@@ -9,7 +9,11 @@ const spent = z.union([z.number(), z.string().regex(/^\d+$/).transform(Number)])
 
 export const usageCorrection = z
   .strictObject({
-    spent: spent.optional().describe('the new count; the other periods change by the same amount'),
+    spent: spent
+      .optional()
+      .describe(
+        'the new count; the other periods change by the same amount, but shorter ones stay at or below it',
+      ),
     period: period.optional().describe('the period of `spent`; default: the longest period of each limit'),
     periods: z
       .record(period, z.strictObject({ spent }))
@@ -26,16 +30,23 @@ export const periodUsages = z.record(
   period,
   z.object({
     limit: z.number(),
-    spent: z.number(),
+    spent: z.number().describe('with `sync_rate`, omits requests that workers have not yet written'),
     reserved: z.number().describe('tokens reserved by open requests; 0 except for ai-budget'),
     remaining: z.number(),
-    resets_at: z.number().describe('the end of the current window, as Unix time in seconds'),
+    resets_at: z
+      .number()
+      .describe(
+        'the end of the current window, as Unix time in seconds; a sliding count then falls gradually',
+      ),
   }),
 )
 
 export const callerUsage = z.object({
   periods: periodUsages.exactOptional().describe('absent with local counters'),
-  nodes: z.record(z.string(), periodUsages).exactOptional().describe('only with local counters'),
+  nodes: z
+    .record(z.string(), periodUsages)
+    .exactOptional()
+    .describe('only with local counters; an adjustment applies to each node'),
 })
 
 export type CallerUsage = z.output<typeof callerUsage>

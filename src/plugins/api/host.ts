@@ -87,7 +87,7 @@ export interface SeriesMetric {
    * Labels with few values. Once a node has 10,000 series, further ones have `other` in all labels but these.
    */
   readonly keptLabels?: readonly string[]
-  /** Upper bounds of the buckets of a histogram; a metric without them is a counter. */
+  /** Ascending upper bounds of the buckets of a histogram; a metric without them is a counter. */
   readonly bounds?: readonly number[]
 }
 

@@ -57,7 +57,7 @@ export interface Plugin {
   readonly asksForCertificate?: (config: JsonObject) => readonly string[]
   /** Validates the merged configuration as a whole; returns the error. */
   readonly checkConfig?: (config: JsonObject) => string | undefined
-  /** Returns a warning if a valid configuration for APIs will not have the intended effect. */
+  /** Returns a warning if a configuration for APIs is stored but will not have the intended effect. */
   readonly warnOfConfig?: (config: JsonObject) => string | undefined
   /**
    * Returns the reason why this node can't run a stored configuration, such as one from an older version.

@@ -159,5 +159,6 @@ function groupNamed(field: string): string | undefined {
 }
 
 function groupLink(group: string): string {
-  return `[${group.replace('-', ' ')}](../plugins.md#${group})`
+  const heading = group === 'servers' ? 'log-and-metrics-servers' : group
+  return `[${group.replace('-', ' ')}](../plugins.md#${heading})`
 }
