@@ -30,7 +30,8 @@ export class Explain extends TroopCommand {
   static override description =
     'The request is not sent and does not count toward rate limits. You can also put "troop explain" ' +
     'in front of a curl command: -X, -H, -d, -F, -T, -G, -u, -A, -b and -I are honored, and other ' +
-    'flags are ignored.'
+    'flags are ignored. Failed requests to the route in the last five minutes (recent_errors and ' +
+    'recent_failures in --json) do not change the exit code.'
   static override examples = [
     'troop explain https://api.example.com/v1/orders/7',
     'troop explain POST https://api.example.com/v1/orders --consumer acme-mobile',

@@ -16,7 +16,9 @@ const foregroundWarning =
 
 export class Restart extends TroopCommand {
   static override summary = 'Restart the node'
-  static override description = 'The new node runs in the background, as the same user as the old one.'
+  static override description =
+    'The new node runs in the background, as the same user as the old one, even with sudo. --force skips ' +
+    'the checks for Postgres, the disk and permission to bind ports.'
   static override flags = {
     config: configFlag,
     graceful: Flags.boolean({ description: 'let open requests finish first, like "troop quit"' }),

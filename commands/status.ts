@@ -21,7 +21,10 @@ type State =
 
 export class Status extends TroopCommand {
   static override summary = 'Show the status of the node'
-  static override description = 'Exits with code 0 only if the node is serving traffic.'
+  static override description =
+    'The state is running, waiting (for Postgres at startup), stopped, elsewhere (in another container) ' +
+    'or degraded (not serving, or serving after a start from the local copy). Exits with code 0 only if ' +
+    'the node is serving traffic.'
   static override flags = { config: configFlag, json: jsonFlag }
 
   override async run(): Promise<void> {

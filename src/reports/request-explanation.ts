@@ -57,7 +57,10 @@ export type ExplainedPlugin = z.infer<typeof explainedPlugin>
 const closeMatch = z.object({
   route: reference.nullable().describe('null for an API'),
   api: reference.nullable(),
-  lacks: text.describe('the attribute that prevents a match; `priority` if it also matches'),
+  lacks: text.describe(
+    'the attribute that prevents a match; `priority` if it also matches, `service` if its service is ' +
+      'disabled, `exactness` if another API or route matches more exactly',
+  ),
   reason: text,
 })
 export type CloseMatch = z.infer<typeof closeMatch>

@@ -115,9 +115,16 @@ const responseHeaders: Readonly<Record<ResponseHeader, { schema: JsonSchema; des
   },
   'X-Troop-Lagging': {
     schema: text,
-    description: 'the nodes that have not applied the change; absent if all have',
+    description:
+      'the nodes that have not applied the change, with failed nodes last; absent if all have. ' +
+      'Above 2,000 characters, the list ends with a count of the rest',
   },
-  'X-Troop-Warning': { schema: text, description: 'a value was stored, but is unlikely to work as intended' },
+  'X-Troop-Warning': {
+    schema: text,
+    description:
+      'a value was stored, but is unlikely to work as intended; up to ten, or fewer if the headers ' +
+      'would approach 4 KB',
+  },
   ETag: { schema: text, description: 'identifies the returned representation of the entity' },
 }
 

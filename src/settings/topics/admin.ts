@@ -6,33 +6,27 @@ export const adminSettings = {
     type: 'listeners',
     defaultText: '127.0.0.1:8002, unless that port is in use',
     help:
-      'Listen addresses for the Admin API that manages services and routes, [with optional ' +
-      'flags](listeners.md), or `off`. Entries with the `ssl` flag accept HTTPS. If the API is ' +
-      'reachable from other machines, you must set `admin_api_token` or `admin_api_insecure`.',
+      'Addresses for the Admin API, [with optional flags](listeners.md) such as `ssl`. If other machines ' +
+      'can reach them, you must set `admin_api_token` or `admin_api_insecure`.',
   },
   admin_ssl_listen: {
     type: 'listeners',
     ssl: true,
     defaultText: 'no HTTPS',
-    help:
-      'Additional HTTPS addresses for the Admin API that manages services and routes. They use the ' +
-      'certificate in `admin_api_ssl_cert_path`.',
+    help: 'Additional HTTPS addresses for the Admin API, which use `admin_api_ssl_cert_path`.',
   },
   admin_api_listen: {
     type: 'listeners',
     defaultText: '127.0.0.1:8001, or none if `admin_listen` uses this port or is `off`',
-    help:
-      'Listen addresses for the legacy Admin API, or `off`. This API manages [Kong 0.8 ' +
-      'APIs](kong-0.8.md) rather than services and routes. Like `admin_listen`, it requires a token if ' +
-      'it is reachable from other machines.',
+    help: 'Like `admin_listen`, for the legacy Admin API that manages [Kong 0.8 APIs](kong-0.8.md).',
   },
   admin_api_ssl_listen: {
     type: 'listeners',
     ssl: true,
     defaultText: 'no HTTPS',
     help:
-      'Additional HTTPS addresses for the legacy Admin API, which manages [Kong 0.8 ' +
-      'APIs](kong-0.8.md). A token is required if it is reachable from other machines.',
+      'Additional HTTPS addresses for the [legacy Admin API](kong-0.8.md), protected like ' +
+      '`admin_api_listen`.',
   },
   status_listen: {
     type: 'listeners',
@@ -75,9 +69,8 @@ export const adminSettings = {
     reload: true,
     guard: true,
     help:
-      'A [token](access.md) that grants full access to the Admin APIs. Clients send it as ' +
-      '`Authorization: Bearer <token>`. When it is set, requests without a valid token are rejected, ' +
-      'except for probes such as `/health` and `/ready`.',
+      'A [token](access.md) with full access to the Admin APIs. Once it is set, only probes such as ' +
+      '`/health` work without a token.',
   },
   admin_api_token_file: {
     type: 'secret-file',
@@ -95,9 +88,8 @@ export const adminSettings = {
     reload: true,
     guard: true,
     help:
-      'Tokens that grant full access to the Admin APIs, in addition to or instead of ' +
-      "`admin_api_token`. Use the form `name:token` to have the [history](history.md) record a token's " +
-      'changes under that name.',
+      'More tokens like `admin_api_token`. With `name:token`, the [history](history.md) records changes ' +
+      'under that name.',
   },
   admin_api_tokens_file: {
     type: 'secret-file',
@@ -115,9 +107,8 @@ export const adminSettings = {
     reload: true,
     guard: true,
     help:
-      'Read-only tokens for the Admin APIs. Responses to these tokens mask every secret as `******`. ' +
-      'To name a token, use the form `name:token`. If these are the only tokens, nothing can be ' +
-      'changed through the Admin APIs.',
+      '[Read-only tokens](access.md#read-only-tokens), optionally as `name:token`. If there are no ' +
+      'others, the Admin APIs cannot change anything.',
   },
   admin_api_read_tokens_file: {
     type: 'secret-file',
@@ -143,9 +134,9 @@ export const adminSettings = {
     reload: true,
     guard: true,
     help:
-      'Allows other machines to use the Admin APIs without a token, which gives anyone who can reach ' +
-      'them full control of the gateway. Clients can then connect using any IP address or any host ' +
-      'name without a dot, such as `kong:8001`. Add other host names to `admin_api_origins`.',
+      'Lets other machines use the Admin APIs without a token, which gives anyone who can reach them ' +
+      'full control. Any IP address or dotless name, such as `kong:8001`, is accepted as the host; add ' +
+      'others to `admin_api_origins`.',
   },
   admin_api_origins: {
     type: 'list',
@@ -154,9 +145,8 @@ export const adminSettings = {
     reload: true,
     guard: true,
     help:
-      'Web origins that are allowed to call the Admin APIs from a browser, such as ' +
-      "`https://admin.example.com`. The Admin APIs also accept these origins' host names in the `Host` " +
-      'header.',
+      'Web origins that may call the Admin APIs, such as `https://admin.example.com`. Their names are ' +
+      'also accepted in `Host`.',
   },
   admin_gui_auth: {
     type: 'text',

@@ -9,9 +9,7 @@ export const bodySettings = {
     minimum: 0,
     reload: true,
     guard: true,
-    help:
-      'Maximum size of a request body. Larger requests are rejected with a 413. Set it to `0` for no ' +
-      'limit.',
+    help: 'Maximum size of a request body. Larger ones receive a 413. 0 means no limit.',
   },
   'proxy.gzip': {
     type: 'boolean',

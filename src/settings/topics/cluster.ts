@@ -12,9 +12,7 @@ export const clusterSettings = {
   cluster_listen_rpc: {
     type: 'ip-address',
     default: '127.0.0.1:7373',
-    help:
-      'Loopback address that commands such as `troop status` and `troop reload` use to reach the node. ' +
-      'If several nodes run on the same machine, each needs its own port.',
+    help: 'Loopback address at which commands reach the node. Each node on a machine needs its own port.',
   },
   zone: {
     type: 'text',
@@ -26,16 +24,15 @@ export const clusterSettings = {
     type: 'zones',
     defaultText: 'none',
     help:
-      'The CIDR ranges of each datacenter or availability zone, which Troop uses to determine the ' +
-      '[zone](proxying.md#zones) of a node or target. For example: `{ams: [10.1.0.0/16], fra: ' +
-      '[10.2.0.0/16]}`. The environment variable uses the same syntax.',
+      'The CIDR ranges that determine the [zone](proxying.md#zones) of a node or target, such as `{ams: ' +
+      '[10.1.0.0/16], fra: [10.2.0.0/16]}`, also in the environment variable.',
   },
   'cluster.auto-join': {
     type: 'boolean',
     default: true,
     help:
-      'Whether the node automatically connects at startup to the other nodes registered in Postgres. ' +
-      'If `false`, you must [connect it manually](cluster.md#how-do-i-add-a-node) with `POST /cluster`.',
+      'Connects to the other registered nodes at startup. If `false`, [connect the ' +
+      'node](cluster.md#how-do-i-add-a-node) with `POST /cluster`.',
   },
   'cluster.advertise': {
     type: 'ip-address',
@@ -79,17 +76,16 @@ export const clusterSettings = {
     defaultText: '200ms local, 250ms lan, 1s wan',
     minimum: '50ms',
     help:
-      'How often a node probes (pings) one of the other nodes to check whether it has failed. A ' +
-      'shorter interval detects failures sooner. Each probe takes 4 small messages.',
+      'How often a node probes (pings) another, with 4 small messages. A shorter interval detects ' +
+      'failures sooner.',
   },
   'cluster.probe_timeout': {
     type: 'duration',
     defaultText: '100ms local, 150ms lan, 800ms wan',
     minimum: '20ms',
     help:
-      'How long a node waits for a reply to a probe (ping). If none arrives, it asks other nodes to ' +
-      'try, and waits for the same time again. The timeout must be longer than the slowest round trip ' +
-      'between healthy nodes.',
+      'How long to wait for a reply to a probe, and again for indirect probes. It must exceed the ' +
+      'slowest round trip between healthy nodes.',
   },
   'cluster.indirect_probes': {
     type: 'number',
@@ -97,8 +93,8 @@ export const clusterSettings = {
     minimum: 0,
     maximum: 16,
     help:
-      'Number of other nodes that are asked to probe (ping) a node that did not reply to this one. ' +
-      'Indirect probes prevent a single broken connection from marking a healthy node as failed.',
+      'How many other nodes are asked to probe an unresponsive one, so that one broken connection does ' +
+      'not mark it as failed.',
   },
   'cluster.suspicion_timeout': {
     type: 'duration',
@@ -114,18 +110,15 @@ export const clusterSettings = {
     defaultText: '100ms local, 100ms lan, 300ms wan',
     minimum: '10ms',
     help:
-      'Event loop delay above which a node considers itself overloaded. An overloaded node extends its ' +
-      'timeouts and stops suspecting other nodes of failure, because it may have missed their replies. ' +
-      'Keep this value above the normal delay under load, as reported by ' +
-      '`troop_event_loop_delay_seconds`.',
+      'Event loop delay above which a node extends its timeouts and stops suspecting others, since it ' +
+      'may have missed their replies. Keep it above your usual `troop_event_loop_delay_seconds` under ' +
+      'load.',
   },
   'cluster.sync_interval': {
     type: 'duration',
     defaultText: '1s local, 2s lan, 10s wan',
     minimum: '100ms',
-    help:
-      'Minimum time between full membership syncs. Two nodes exchange their complete member lists when ' +
-      'they disagree about who is in the cluster.',
+    help: 'Minimum time between exchanges of full member lists, which happen when two nodes disagree.',
   },
   'cluster.redial_interval': {
     type: 'duration',
@@ -142,10 +135,9 @@ export const clusterSettings = {
     // The Postgres column that stores this value is a 4-byte integer.
     maximum: 2 ** 31 - 1,
     help:
-      'How long a failed node [remains a cluster member](cluster.md#how-long-does-a-failed-node-count) ' +
-      'and is listed in the `X-Troop-Lagging` header of write responses. By default, this also limits ' +
-      'how long into a Postgres outage a node can still be restarted. Increase it to cover longer ' +
-      'outages, or decrease it if failed nodes never come back.',
+      'How long a failed node [remains a member](cluster.md#how-long-does-a-failed-node-count) and is ' +
+      'listed in `X-Troop-Lagging`. By default, it also limits how long into a Postgres outage a node ' +
+      'can restart. Lower it if failed nodes never come back.',
   },
   'cluster.ack_timeout': {
     type: 'duration',
@@ -153,19 +145,17 @@ export const clusterSettings = {
     minimum: '1ms',
     reload: true,
     help:
-      'Maximum time the Admin API waits for all nodes to confirm a change before responding. It also ' +
-      'applies to [purges, reports and other cluster-wide ' +
-      'calls](cluster.md#what-else-waits-for-all-nodes). With a longer timeout, fewer responses list ' +
-      'lagging nodes, but a slow node delays responses for longer.',
+      'How long the Admin API waits for all nodes to confirm a change or [another cluster-wide ' +
+      'call](cluster.md#what-else-waits-for-all-nodes). With a longer timeout, fewer nodes are listed as ' +
+      'lagging, but a slow one delays responses more.',
   },
   'cluster.heartbeat_interval': {
     type: 'duration',
     default: '1s',
     minimum: '50ms',
     help:
-      'How often a node polls Postgres for configuration changes. Changes normally arrive immediately; ' +
-      'polling catches any that were not announced by a notification, and confirms that the node is up ' +
-      'to date.',
+      'How often a node polls Postgres to confirm that it is up to date. Changes normally arrive ' +
+      'immediately, without polling.',
   },
   'cluster.max_staleness': {
     type: 'duration',
@@ -173,10 +163,9 @@ export const clusterSettings = {
     minimum: '100ms',
     guard: true,
     help:
-      'How long a node can go without confirming that it has the latest configuration before it is ' +
-      'considered stale. `cluster.on_stale` determines what happens then. The value must be longer ' +
-      'than `cluster.heartbeat_interval`. If it is short, even a brief Postgres outage makes every ' +
-      'node stale.',
+      'How long a node can go without confirming that its configuration is current before ' +
+      '`cluster.on_stale` applies. It must exceed `cluster.heartbeat_interval`. If it is short, a brief ' +
+      'Postgres outage makes every node stale.',
   },
   'cluster.on_stale': {
     type: 'text',
@@ -184,42 +173,35 @@ export const clusterSettings = {
     choices: ['serve', 'refuse'],
     guard: true,
     help:
-      'What a node does when it has been unable to confirm that its configuration is current for ' +
-      '`cluster.max_staleness`. `serve` logs the condition and keeps serving traffic, and `refuse` ' +
-      'returns 503. Choose `refuse` if accepting a revoked key would be worse than an outage. See ' +
-      '[preventing outdated responses](cluster.md#how-do-i-prevent-outdated-responses).',
+      'After `cluster.max_staleness`, `serve` logs the condition and keeps serving, and `refuse` returns ' +
+      '503. [Choose `refuse`](cluster.md#how-do-i-prevent-outdated-responses) if accepting a revoked key ' +
+      'is worse than an outage.',
   },
   'cluster.purge_on_join': {
     type: 'text',
     default: 'all',
     choices: ['all', 'self'],
     help:
-      'Controls which nodes [revalidate their cached entities against ' +
-      'Postgres](cluster.md#does-a-join-purge-the-caches) when a node joins the cluster: every node ' +
-      '(`all`) or only the joining node (`self`). Revalidation is a precaution that costs extra ' +
-      'queries, and changes are delivered without it, so use `self` on all nodes if nodes join often, ' +
-      'for example with autoscaling. On a data plane, the default is `self`.',
+      'Whether `all` nodes or only the joining one (`self`) [revalidate their ' +
+      'caches](cluster.md#does-a-join-purge-the-caches) at a join. This is only a precaution and costs ' +
+      'queries, so use `self` on all nodes if they join often. Data planes default to `self`.',
   },
   'cluster.unconfirmed_lag': {
     type: 'text',
     default: 'unknown',
     choices: ['unknown', 'zero'],
     help:
-      'How a node reports its lag (the number of changes it is missing) when it has caught up with the ' +
-      'other nodes but Postgres cannot confirm that there are no newer changes. `unknown` sets `lag` ' +
-      'to null and omits `troop_log_lag_events`. `zero` reports 0, for scripts and dashboards that ' +
-      'require a number; use `troop_freshness_age_seconds` to see how long ago the node last got a ' +
-      'confirmation.',
+      'The lag that a node reports when it has caught up with the others, but Postgres cannot confirm ' +
+      'it. `unknown` sets `lag` to null and omits `troop_log_lag_events`. `zero` reports 0; ' +
+      '`troop_freshness_age_seconds` shows the age of the last confirmation.',
   },
   'cluster.start_without_postgres': {
     type: 'text',
     default: 'counted',
     choices: ['counted', 'always', 'never'],
     help:
-      'Controls when a node can start from its local copy while Postgres is unreachable. `counted` ' +
-      'allows it for `cluster.ttl_on_failure` (one hour) after the node last reached Postgres. ' +
-      '`always` allows it at any time, even if the copy may be outdated. `never` disables it, and the ' +
-      'node keeps no copy of your secrets on disk. See [starting without ' +
-      'Postgres](local-copy.md#can-a-node-start-without-postgres).',
+      'When a node can [start from its local copy](local-copy.md#can-a-node-start-without-postgres): for ' +
+      '`cluster.ttl_on_failure` after it last reached Postgres (`counted`), `always`, even if the copy ' +
+      'is outdated, or `never`, which keeps no copy of your secrets on disk.',
   },
 } as const satisfies Record<string, Setting>

@@ -10,9 +10,8 @@ export const eventLogSettings = {
     minimum: 1,
     reload: true,
     help:
-      'Number of days to keep changes in the change log, which determines how far back [history and ' +
-      'undo](history.md#how-far-back-does-it-reach) can go. Older changes are deleted once every node ' +
-      'has applied them.',
+      'How far back [history and undo](history.md#how-far-back-does-it-reach) can go. Older changes are ' +
+      'deleted once every node has applied them.',
   },
   'log.keep_events': {
     type: 'number',
@@ -20,9 +19,7 @@ export const eventLogSettings = {
     minimum: 1000,
     reload: true,
     help:
-      'Number of events to keep in the change log for [history and ' +
-      'undo](history.md#how-far-back-does-it-reach). Every changed entity counts as one event, ' +
-      'including OAuth tokens and stored sessions, so increase this value if you issue many of them. ' +
-      'Older events are deleted once every node has applied them.',
+      'Like `log.keep_days`, as a number of events. Every changed entity is one event, including OAuth ' +
+      'tokens and stored sessions, so raise it if you issue many.',
   },
 } as const satisfies Record<string, Setting>

@@ -7,10 +7,9 @@ export const hybridSettings = {
     default: 'traditional',
     choices: ['traditional', 'control_plane', 'data_plane'],
     help:
-      "The node's role. A `traditional` node connects to Postgres, serves traffic and provides the " +
-      'Admin API. A `control_plane` accepts connections from data planes, and does not proxy traffic ' +
-      'unless `proxy_listen` is set. A `data_plane` has no Admin API and connects to a control plane ' +
-      'instead of Postgres. See [hybrid mode](hybrid.md).',
+      'A `traditional` node uses Postgres, serves traffic and has the Admin API. In [hybrid ' +
+      'mode](hybrid.md), a `data_plane` has no Admin API and connects to a `control_plane`, which only ' +
+      'proxies if `proxy_listen` is set.',
   },
   'cluster.data_plane_listen': {
     type: 'ip-address',
@@ -31,26 +30,22 @@ export const hybridSettings = {
     choices: ['shared', 'pki', 'pki_check_cn'],
     guard: true,
     help:
-      'How control planes and data planes [authenticate each other](hybrid.md#certificates): with a ' +
-      'single `shared` certificate, with a certificate authority (`pki`), or with a certificate ' +
-      'authority and a list of allowed names (`pki_check_cn`).',
+      'How control planes and data planes [authenticate each other](hybrid.md#certificates): with one ' +
+      '`shared` certificate, a CA (`pki`), or a CA and allowed names (`pki_check_cn`).',
   },
   cluster_cert: {
     type: 'file',
     reload: true,
     help:
-      "Path to this node's certificate for connections between control planes and data planes. With " +
-      '`cluster_mtls: shared`, the file can contain additional certificates, which are also accepted. ' +
-      'A running node picks up changes to the file automatically.',
+      "This node's certificate for hybrid mode. With `cluster_mtls: shared`, further certificates in the " +
+      'file are also accepted. Changes to the file apply automatically.',
   },
   cluster_cert_key: { type: 'file', reload: true, help: 'Path to the private key for `cluster_cert`.' },
   cluster_ca_cert: {
     type: 'file',
     reload: true,
     defaultText: 'on a data plane, the CAs trusted for upstreams',
-    help:
-      'Path to the CA certificates that control planes and data planes use to verify each other when ' +
-      '`cluster_mtls` is `pki` or `pki_check_cn`.',
+    help: 'The CA certificates for `cluster_mtls: pki` and `pki_check_cn`.',
   },
   cluster_cert_text: {
     type: 'text',
@@ -73,8 +68,8 @@ export const hybridSettings = {
     form: 'host',
     defaultText: 'the host in `cluster_control_plane`',
     help:
-      'The server name (SNI) that a data plane sends to its control plane. If `cluster_mtls` is `pki` ' +
-      "or `pki_check_cn`, the control plane's certificate must include this name.",
+      "The server name (SNI) that a data plane sends. With a CA, the control plane's certificate must " +
+      'include it.',
   },
   cluster_allowed_common_names: {
     type: 'list',
@@ -82,8 +77,8 @@ export const hybridSettings = {
     reload: true,
     guard: true,
     help:
-      'With `cluster_mtls: pki_check_cn`, a control plane only accepts certificates with one of these ' +
-      'common names. If you remove a name and reload, the data planes that use it are disconnected.',
+      'The common names that a control plane accepts with `cluster_mtls: pki_check_cn`. Removing one and ' +
+      'reloading disconnects its data planes.',
   },
   cluster_use_proxy: {
     type: 'boolean',
@@ -96,8 +91,7 @@ export const hybridSettings = {
     choices: ['off'],
     synonyms: { false: 'off' },
     help:
-      'Troop does not check data plane certificates with OCSP, so any value other than `off` prevents ' +
-      'startup. To block a data plane, use `cluster_mtls: pki_check_cn` and remove its name from ' +
+      'OCSP is not supported. To block a data plane, use `cluster_mtls: pki_check_cn` and remove it from ' +
       '`cluster_allowed_common_names`.',
   },
 } as const satisfies Record<string, Setting>

@@ -7,18 +7,15 @@ export const nodeSettings = {
     default: '~/.troop',
     alias: 'nginx_working_dir',
     help:
-      'Directory where the node stores its name, PID, control token, logs and local copy, which ' +
-      'contains secrets. Each node needs its own directory. See [the working ' +
-      'directory](operating.md#the-working-directory).',
+      "[Directory](operating.md#the-working-directory) for the node's name, PID, control token, logs and " +
+      'local copy, which contains secrets. Each node needs its own.',
   },
   kong_env: {
     type: 'boolean',
     default: false,
     help:
-      "Reads [Kong's `KONG_*` environment variables](kong-variables.md), so you can keep using your " +
-      "existing Compose files and manifests. Some defaults change to match Kong's, such as port 8001 " +
-      'for the Admin API. Values in `troop.yml` and `TROOP_*` variables override `KONG_*` variables. ' +
-      "This setting is enabled in Troop's container image.",
+      "Reads [Kong's `KONG_*` variables](kong-variables.md), and uses some of Kong's defaults, such as " +
+      'port 8001 for the Admin API. The container image enables it.',
   },
   kong_import: {
     type: 'boolean',
@@ -89,8 +86,8 @@ export const nodeSettings = {
     minimum: 1,
     maximum: 256,
     help:
-      'Number of worker threads that serve traffic. Each worker uses up to one core and has its own ' +
-      'cache. On macOS and Windows, a node always runs a single worker.',
+      'Number of threads that serve traffic, each with up to one core and its own cache. macOS and ' +
+      'Windows always run one.',
   },
   workers_without_cpu_limit: {
     type: 'number',
@@ -98,8 +95,8 @@ export const nodeSettings = {
     minimum: 1,
     maximum: 256,
     help:
-      'Maximum number of workers to start when neither `workers` nor a CPU limit is set. This saves ' +
-      'memory when a container runs on a large machine.',
+      'Maximum number of workers when neither `workers` nor a CPU limit is set, to save memory on large ' +
+      'machines.',
   },
   worker_timeout: {
     type: 'duration',
@@ -107,16 +104,15 @@ export const nodeSettings = {
     minimum: '0ms',
     reload: true,
     help:
-      'How long a worker can be blocked, for example by an infinite loop in a plugin, before it is ' +
-      'replaced and its connections are closed. The minimum is `1s`; use `0ms` to disable the timeout.',
+      'How long a worker can be blocked before it is replaced and its connections are closed. Use at ' +
+      'least `1s`, or `0ms` for no limit.',
   },
   strict_start: {
     type: 'boolean',
     default: false,
     help:
-      'Makes startup fail if the node would have to wait for Postgres or is missing a configured ' +
-      'plugin. By default, the node waits for Postgres, and returns 503 for requests that need a ' +
-      'missing plugin. See [strict startup](operating.md#a-strict-start).',
+      '[Fails startup](operating.md#a-strict-start) instead of waiting for Postgres, or returning 503 ' +
+      'for requests that need a missing plugin.',
   },
   stop_on_sigterm: {
     type: 'text',
@@ -133,19 +129,17 @@ export const nodeSettings = {
     default: [],
     reload: true,
     help:
-      'Additional plugins to load, given as installed module names, module paths, or paths to ' +
-      'directories that contain [Lua plugins](lua-plugins.md). Relative paths must begin with `./` or ' +
-      "`../` and are resolved against the directory of the settings file. Prefix a Lua plugin's path " +
-      'with `replace:` to [replace the bundled plugin](lua-plugins.md#replace-a-shipped-plugin) of the ' +
-      'same name.',
+      'Plugins to load: installed modules, module paths, or directories of [Lua ' +
+      'plugins](lua-plugins.md). Relative paths begin with `./` or `../`, and start at the settings ' +
+      "file's directory. Prefix a Lua plugin's path with `replace:` to [replace a bundled " +
+      'plugin](lua-plugins.md#replace-a-shipped-plugin).',
   },
   plugin_servers: {
     type: 'servers',
     reload: true,
     help:
-      'Servers for [Go, Python and JavaScript plugins](plugin-servers.md), keyed by name, such as ' +
-      '`{my-plugin: {start: /usr/local/bin/my-plugin}}`. Each server accepts the options `start`, ' +
-      '`query`, `socket` and `timeout`.',
+      'Servers for [Go, Python and JavaScript plugins](plugin-servers.md), such as `{my-plugin: {start: ' +
+      '/usr/local/bin/my-plugin}}`. Each accepts `start`, `query`, `socket` and `timeout`.',
   },
   'lua.enabled': {
     type: 'boolean',
@@ -153,9 +147,8 @@ export const nodeSettings = {
     reload: true,
     guard: true,
     help:
-      "Allows [Lua code in plugin configurations](lua.md), such as pre-function's, to run. If `false`, " +
-      'requests that need this code receive a 500. Plugins listed in `custom_plugins` run regardless ' +
-      'of this setting.',
+      'Runs [Lua code in plugin configurations](lua.md). If `false`, requests that need it receive a ' +
+      '500. `custom_plugins` always run.',
   },
   'lua.modules': {
     type: 'list',
@@ -212,18 +205,16 @@ export const nodeSettings = {
     fractional: true,
     minimum: 32,
     help:
-      'Memory for the entity cache. The workers share nine tenths of it (half on a node without a ' +
-      'local copy), and the main thread uses the rest. A larger cache reduces reads from the local ' +
-      'copy or Postgres. Entries larger than a tenth of their cache are not stored. If you set a ' +
-      'value, it must be at least 32 MB; only the default in a small container can be lower.',
+      'Memory for the entity cache, which saves reads from the local copy or Postgres. The workers share ' +
+      'nine tenths (half without a local copy), and the main thread uses the rest. Entries larger than a ' +
+      'tenth of their cache are not stored.',
   },
   filter_keys_max: {
     type: 'number',
     default: 10_000_000,
     minimum: 0,
     help:
-      'Maximum number of keys in the in-memory filter that lets a node reject unknown credentials ' +
-      'without a query. Each key uses 9 to 15 bytes. If there are more keys than this, or the value is ' +
-      '`0`, every unknown key costs a query.',
+      'Maximum number of keys in the filter that rejects unknown credentials, at 9 to 15 bytes each. ' +
+      'With more keys, or with `0`, every unknown key costs a query.',
   },
 } as const satisfies Record<string, Setting>

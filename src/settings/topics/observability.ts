@@ -8,9 +8,8 @@ export const observabilitySettings = {
     minimum: 0,
     maximum: 10_000,
     help:
-      'Maximum number of routes that get their own series in `GET /metrics`. The same limit applies ' +
-      'separately to services and to APIs. The oldest entities get their own series, and the rest are ' +
-      'aggregated as `other`. Each entity that receives traffic adds about 30 series.',
+      'How many routes, services and APIs, each, have their own metrics. The oldest do, and the rest are ' +
+      'summed as `other`. Each one with traffic adds about 30 series.',
   },
   log_level: {
     type: 'text',
@@ -19,10 +18,9 @@ export const observabilitySettings = {
     synonyms: { notice: 'info', crit: 'error', alert: 'error', emerg: 'error' },
     reload: true,
     help:
-      'Minimum severity of messages to log. You can [change it ' +
-      'temporarily](admin-api.md#the-log-level) through the Admin API. `debug` logs every event in the ' +
-      "change log. Kong's levels are also accepted: `notice` maps to `info`, and `crit`, `alert` and " +
-      '`emerg` map to `error`.',
+      'Minimum severity to log, which you can [change temporarily](admin-api.md#the-log-level). `debug` ' +
+      "logs every event in the change log. Kong's `notice` means `info`, and `crit`, `alert` and `emerg` " +
+      'mean `error`.',
   },
   log_output: {
     type: 'output',
@@ -45,8 +43,6 @@ export const observabilitySettings = {
     type: 'text',
     default: 'combined',
     choices: ['combined', 'json'],
-    help:
-      "Format of `proxy.access_log` and `admin_access_log`: either nginx's `combined` format, or one " +
-      'JSON object per line, which also includes the route and timings.',
+    help: "Format of both access logs: nginx's `combined`, or JSON lines, which add the route and timings.",
   },
 } as const satisfies Record<string, Setting>

@@ -7,9 +7,7 @@ export const postgresSettings = {
     defaultText: 'the embedded server, unless a `postgres` connection setting is given',
     choices: ['postgres'],
     defaultWord: 'off',
-    help:
-      'Set this to `postgres` to connect to the server configured in the `postgres.*` settings instead ' +
-      'of starting the embedded server.',
+    help: 'Uses the server in the `postgres.*` settings instead of the embedded one.',
   },
   'postgres.url': {
     type: 'text',
@@ -17,10 +15,9 @@ export const postgresSettings = {
     form: 'postgres-url',
     secret: true,
     help:
-      'A [libpq connection string](postgres.md) for the Postgres server, such as ' +
-      '`postgres://troop@one,two/troop?sslmode=require`. If it lists several hosts, the node finds the ' +
-      'primary. Any parts missing from the URL are taken from settings such as `postgres.user` and ' +
-      '`postgres.password`.',
+      'A [libpq connection string](postgres.md), such as ' +
+      '`postgres://troop@one,two/troop?sslmode=require`. Among several hosts, the node finds the ' +
+      'primary. Missing parts come from the other `postgres.*` settings.',
   },
   'postgres.url_file': {
     type: 'secret-file',
@@ -49,9 +46,9 @@ export const postgresSettings = {
     defaultText: 'troop',
     reload: true,
     help:
-      'The Postgres user that the node connects as. The user needs permission to create tables, unless ' +
-      '[a different user runs the migrations](postgres.md#a-role-with-limited-rights). You can [change ' +
-      'it while the node is running](postgres.md#a-new-password-or-user).',
+      'The Postgres user, which you can [change while running](postgres.md#a-new-password-or-user). It ' +
+      'must be able to create tables, unless [another user runs the ' +
+      'migrations](postgres.md#a-role-with-limited-rights).',
   },
   'postgres.user_file': {
     type: 'secret-file',
@@ -68,8 +65,8 @@ export const postgresSettings = {
     secret: true,
     reload: true,
     help:
-      'Password for `postgres.user`. If it is not set, the node uses the `PGPASSWORD` environment ' +
-      'variable, and then `~/.pgpass` or the file specified by `PGPASSFILE`.',
+      'Password for `postgres.user`. If unset, the node tries `PGPASSWORD`, and then `~/.pgpass` or ' +
+      '`PGPASSFILE`.',
   },
   'postgres.password_file': {
     type: 'secret-file',
@@ -111,9 +108,7 @@ export const postgresSettings = {
   'postgres.ssl.certificate_authority': {
     type: 'file',
     defaultText: "Node's list",
-    help:
-      "Path to the PEM CA certificates used to verify the Postgres server. Set this if the server's " +
-      'certificate was issued by a private CA.',
+    help: "PEM certificates of a private CA that issued the Postgres server's certificate.",
   },
   'postgres.pool_size': {
     type: 'number',
@@ -121,10 +116,9 @@ export const postgresSettings = {
     minimum: 2,
     maximum: 1000,
     help:
-      "Size of each node's Postgres connection pool. A read replica gets a second pool of the same " +
-      'size. A larger pool can handle more concurrent writes and cache misses. An idle node keeps one ' +
-      'connection open, or up to four with `cluster.profile: wan`. See ' +
-      '[connections](postgres.md#connections).',
+      "Size of each node's [connection pool](postgres.md#connections) for writes and cache misses. A " +
+      'read replica gets a second pool. An idle node keeps one connection, or up to four with ' +
+      '`cluster.profile: wan`.',
   },
   'postgres.connect_timeout': {
     type: 'duration',
@@ -148,10 +142,9 @@ export const postgresSettings = {
     form: 'replica-url',
     secret: true,
     help:
-      'The `postgres://…` URL of a read replica, which the node uses to look up uncached entities such ' +
-      "as API keys. If the URL has no credentials, the primary's are used. The node falls back to the " +
-      'primary if the replica is lagging or not responding. The replica is also used while the primary ' +
-      'is unreachable.',
+      'URL of a read replica for uncached lookups, which also serves them while the primary is ' +
+      'unreachable. If it lags or does not respond, the primary is used. Credentials default to the ' +
+      "primary's.",
   },
   'postgres.read_url_file': {
     type: 'secret-file',

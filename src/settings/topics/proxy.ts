@@ -88,10 +88,9 @@ export const proxySettings = {
     minimum: '0ms',
     reload: true,
     help:
-      'How long a request with the ' +
-      '[`X-Troop-Min-Position`](cluster.md#what-does-the-response-to-a-change-promise) header waits ' +
-      'for the node to apply the configuration change it specifies. If the change does not arrive in ' +
-      'time, the request receives a 503.',
+      'How long a request with ' +
+      '[`X-Troop-Min-Position`](cluster.md#what-does-the-response-to-a-change-promise) waits for that ' +
+      'change before it receives a 503.',
   },
   'proxy.tls_handshake_timeout': {
     type: 'duration',
@@ -150,8 +149,8 @@ export const proxySettings = {
     unit: 'bytes per second',
     minimum: 0,
     help:
-      'Minimum average upload rate. A client that falls more than `proxy.upload_grace` behind schedule ' +
-      'receives a 408. If set to `0`, the client only has to send one byte per grace period.',
+      'Minimum average upload rate. A client that falls `proxy.upload_grace` behind receives a 408. If ' +
+      '`0`, one byte per grace period is enough.',
   },
   'proxy.download_grace': {
     type: 'duration',
@@ -168,9 +167,8 @@ export const proxySettings = {
     unit: 'bytes per second',
     minimum: 0,
     help:
-      'Minimum average rate at which a client must read a response. A client that falls behind this ' +
-      'rate by `proxy.download_grace` is disconnected. If `0`, one byte per `proxy.download_grace` is ' +
-      'enough.',
+      'Like `proxy.upload_rate_min`, for reading a response. A client that falls `proxy.download_grace` ' +
+      'behind is disconnected.',
   },
   'proxy.request_line_max': {
     type: 'number',
@@ -178,9 +176,7 @@ export const proxySettings = {
     unit: 'bytes',
     minimum: 256,
     guard: true,
-    help:
-      'Maximum length of the request line, which contains the method, path and query string. Longer ' +
-      'requests are rejected with a 414.',
+    help: 'Maximum length of the method, path and query string. Longer request lines receive a 414.',
   },
   'proxy.head_line_max': {
     type: 'number',
@@ -189,17 +185,15 @@ export const proxySettings = {
     minimum: 256,
     guard: true,
     help:
-      'Maximum length of a single request header line, except for cookies over HTTP/2. Requests that ' +
-      'exceed it are rejected with a 400, or a 431 if the gateway has no routes.',
+      'Maximum length of one request header, except for cookies over HTTP/2. See ' +
+      '[`large-head`](errors.md#rejected-requests).',
   },
   'proxy.head_lines_max': {
     type: 'number',
     default: 256,
     minimum: 16,
     guard: true,
-    help:
-      'Maximum number of header lines in a request. Requests that exceed it are rejected with a 400, ' +
-      'or a 431 if the gateway has no routes.',
+    help: 'Maximum number of request headers.',
   },
   'proxy.head_max': {
     type: 'number',
@@ -207,21 +201,17 @@ export const proxySettings = {
     unit: 'bytes',
     minimum: 1024,
     guard: true,
-    help:
-      'Maximum combined length of all header lines in a request. Requests that exceed it are rejected ' +
-      'with a 400, or a 431 if the gateway has no routes.',
+    help: 'Maximum combined length of the request headers.',
   },
   'proxy.connections_max': {
     type: 'number',
     defaultText: '3/8 of the open file limit (`ulimit -n`) divided by `workers`; at most 16384',
     minimum: 1,
     help:
-      'Maximum number of client connections per worker. When the limit is reached, idle connections ' +
-      'are closed to make room and each service gets a [fair ' +
-      'share](overload.md#connections-and-a-fair-share), while up to 8192 additional connections are ' +
-      'held in a reserve. Each connection uses about 10 KB and one file descriptor, and its request ' +
-      'uses a second descriptor. A node also stops accepting requests when its [memory ' +
-      'budget](overload.md#memory) is exhausted.',
+      'Maximum number of client connections per worker. At the limit, idle ones are closed, each service ' +
+      'gets a [fair share](overload.md#connections-and-a-fair-share), and up to 8192 more are held in ' +
+      'reserve. Each uses about 10 KB and a file descriptor, plus another during a request. The [memory ' +
+      'budget](overload.md#memory) also limits requests.',
   },
   'proxy.response_cache_size': {
     type: 'number',
@@ -230,9 +220,8 @@ export const proxySettings = {
     minimum: 1,
     maximum: 4000,
     help:
-      'Total memory for responses cached by [proxy-cache](plugins/proxy-cache.md), across all workers. ' +
-      'Memory is only allocated as the cache fills. Responses larger than a sixteenth of this size are ' +
-      'not cached.',
+      'Memory for [proxy-cache](plugins/proxy-cache.md) across all workers, allocated as it fills. ' +
+      'Responses larger than a sixteenth of it are not cached.',
   },
   'proxy.retry_on': {
     type: 'list',
@@ -250,18 +239,14 @@ export const proxySettings = {
     default: 0,
     minimum: 0,
     reload: true,
-    help:
-      'Maximum number of attempts per request, including the first, even if the service allows more ' +
-      '`retries`. Set it to 0 for no limit.',
+    help: 'Maximum attempts per request, including the first, regardless of `retries`. 0 means no limit.',
   },
   'proxy.retry_timeout': {
     type: 'duration',
     default: '0ms',
     minimum: '0ms',
     reload: true,
-    help:
-      "Time limit for starting a retry, measured from the request's first attempt. Set it to 0 for no " +
-      'limit.',
+    help: 'How long after the first attempt a retry can start. 0 means no limit.',
   },
   'proxy.retry_budget': {
     type: 'boolean',
@@ -276,9 +261,9 @@ export const proxySettings = {
     type: 'boolean',
     default: true,
     help:
-      'Allows a [trial request](overload.md#retries-and-faulty-targets) to restore a target that ' +
-      'passive health checks marked as unhealthy, when there is no active health check to do so. If ' +
-      '`false`, the target stays unhealthy until you mark it as healthy.',
+      'Without active health checks, lets a [trial request](overload.md#retries-and-faulty-targets) ' +
+      'restore a target that passive checks marked unhealthy. If `false`, you must mark it healthy ' +
+      'yourself.',
   },
   'proxy.upstream_connections_max': {
     type: 'number',
@@ -310,9 +295,8 @@ export const proxySettings = {
     type: 'boolean',
     default: true,
     help:
-      "Handles plain HTTP/1.1 requests with Troop's own parser, which uses less CPU than Node's HTTP " +
-      "server. If `false`, Node's server handles all requests, which can help you rule out the parser " +
-      'when troubleshooting.',
+      "Handles plain HTTP/1.1 requests with Troop's own parser, which uses less CPU than Node's. Disable " +
+      'it to rule it out when troubleshooting.',
   },
   'proxy.http2': {
     type: 'boolean',

@@ -7,34 +7,31 @@ export const trafficSettings = {
     type: 'listeners',
     default: '0.0.0.0:8000',
     help:
-      'Listen addresses for proxy traffic, [with optional flags](listeners.md) as in Kong, such as ' +
-      '`0.0.0.0:8000, 0.0.0.0:8443 ssl`. Entries with the `ssl` flag accept HTTPS, and the others ' +
-      'accept HTTP.',
+      'Addresses for proxy traffic, [with optional flags](listeners.md), such as `0.0.0.0:8000, ' +
+      '0.0.0.0:8443 ssl`. The `ssl` flag selects HTTPS.',
   },
   proxy_listen_ssl: {
     type: 'listeners',
     ssl: true,
     default: '0.0.0.0:8443',
     help:
-      'Listen addresses for HTTPS traffic (TLS 1.2 and 1.3), or `off`. The default does not apply if ' +
-      '`proxy_listen` is `off` or has an `ssl` entry. Addresses that you set explicitly are always ' +
-      'opened, in addition to those in `proxy_listen`.',
+      'Additional addresses for HTTPS traffic. The default does not apply if `proxy_listen` is `off` or ' +
+      'has an `ssl` entry.',
   },
   stream_listen: {
     type: 'listeners',
     defaultText: 'none',
     help:
-      'Listen addresses for [TCP and TLS stream routes](streams.md), with optional flags, such as ' +
-      '`0.0.0.0:5432, 0.0.0.0:9443 ssl`. Entries with the `ssl` flag accept `tls` and ' +
-      '`tls_passthrough`, and the others accept `tcp`.',
+      'Addresses for [stream routes](streams.md), such as `0.0.0.0:5432, 0.0.0.0:9443 ssl`. Entries with ' +
+      '`ssl` accept `tls` and `tls_passthrough`, and the others accept `tcp`.',
   },
   stream_proxy_protocol: {
     type: 'boolean',
     default: false,
     reload: true,
     help:
-      "Sends a [PROXY header](streams.md#the-clients-address) with the client's address to the " +
-      'services of all stream routes. All of these services must be configured to expect it.',
+      'Sends a [PROXY header](streams.md#the-clients-address) to the services of all stream routes, ' +
+      'which must all expect it.',
   },
   outgoing_proxy: {
     type: 'text',
@@ -43,9 +40,9 @@ export const trafficSettings = {
     defaultText: 'none',
     reload: true,
     help:
-      'URL of an [HTTP proxy](proxying.md#an-outgoing-proxy-for-plugins) that the acme and ' +
-      'openid-connect plugins use to reach their issuers, such as ' +
-      '`http://user:password@proxy.internal:3128`. It is never used for requests to services.',
+      '[HTTP proxy](proxying.md#an-outgoing-proxy-for-plugins) that acme and openid-connect use to reach ' +
+      'their issuers, such as `http://user:password@proxy.internal:3128`. Requests to services never use ' +
+      'it.',
   },
   outgoing_proxy_exceptions: {
     type: 'list',
@@ -112,9 +109,7 @@ export const trafficSettings = {
     type: 'list',
     default: ['x-kong-request-id'],
     items: 'upstream-header',
-    help:
-      'Controls whether the gateway adds `X-Kong-Request-Id` to the requests it sends to services. Set ' +
-      'it to `off` to omit the header.',
+    help: 'Adds `X-Kong-Request-Id` to requests to services, unless `off`.',
   },
   error_template_json: {
     type: 'path',
@@ -154,8 +149,8 @@ export const trafficSettings = {
     default: [],
     items: 'port-map',
     help:
-      'Maps the public ports that clients connect to onto listener ports, such as `80:8000, 443:8443` ' +
-      'for a container. Services receive the public port in `X-Forwarded-Port`.',
+      'Maps public ports to listener ports, such as `80:8000, 443:8443`. Services receive the public ' +
+      'port in `X-Forwarded-Port`.',
   },
   trusted_ips: {
     type: 'list',
@@ -164,10 +159,9 @@ export const trafficSettings = {
     reload: true,
     guard: true,
     help:
-      'IP addresses and CIDR ranges of your load balancers. Troop trusts the `Forwarded`, ' +
-      '`X-Forwarded-*` and PROXY protocol headers that they send. Do not list clients, because they ' +
-      'could then spoof their address. If this is set, only these addresses can use ' +
-      '`X-Troop-Min-Position`.',
+      'Addresses and CIDR ranges of your load balancers, whose `Forwarded`, `X-Forwarded-*` and PROXY ' +
+      'headers are trusted. Do not list clients, which could then spoof their address. If set, only ' +
+      'these addresses can use `X-Troop-Min-Position`.',
   },
   real_ip_header: {
     type: 'text',
@@ -176,9 +170,8 @@ export const trafficSettings = {
     reload: true,
     guard: true,
     help:
-      "Header that the proxies in `trusted_ips` use to pass the client's address, such as `X-Real-IP`. " +
-      'Set it to `proxy_protocol` to ignore HTTP headers and use only the [PROXY ' +
-      "protocol](listeners.md#the-proxy-protocol). Kong's default is `X-Real-IP`.",
+      "Header in which `trusted_ips` pass the client's address, or `proxy_protocol` to use only the " +
+      "[PROXY protocol](listeners.md#the-proxy-protocol). Kong's default is `X-Real-IP`.",
   },
   real_ip_recursive: {
     type: 'boolean',
@@ -186,8 +179,7 @@ export const trafficSettings = {
     reload: true,
     guard: true,
     help:
-      'Determines the client address when the `real_ip_header` header lists several, as it does behind ' +
-      'a chain of proxies. If `true`, Troop uses the last address that is not in `trusted_ips`. If ' +
-      "`false` (Kong's default), it uses the last address, whether or not it is trusted.",
+      'If `real_ip_header` lists several addresses, the client is the last one that is not in ' +
+      "`trusted_ips`. If `false` (Kong's default), it is simply the last.",
   },
 } as const satisfies Record<string, Setting>

@@ -55,8 +55,8 @@ function configurationPage(): string {
 
 <!-- Made from src/settings/settings.ts by "npm run docs". -->
 
-Settings control how a single node runs: where it listens, how it connects to Postgres, and which limits it enforces. Services, routes and plugins are
-[entities](entities.md), not settings. Every setting has a default, so \`troop.yml\` only needs the ones you want to change:
+Settings control how a single node runs. Services, routes and plugins are [entities](entities.md), not settings. \`troop.yml\` only needs the settings that you
+want to change:
 
 \`\`\`yaml
 log_level: warn
@@ -64,55 +64,57 @@ postgres:
   host: db.internal    # This page calls it postgres.host.
 \`\`\`
 
-\`troop check\` reports all errors, and \`troop check --json\` shows the effective configuration. Each entry below states whether a change takes effect
-with \`troop reload\` or requires a restart. [The production setup](../start/production.md#3-configure-the-nodes) has a complete file.
+\`troop check\` reports all errors, and \`troop check --json\` shows the effective configuration.
+[The production setup](../start/production.md#3-configure-the-nodes) has a complete file.
+
+Each entry below ends with its type, its default, whether a change needs \`troop reload\` or a restart, and its environment variable. A setting without a default
+is unset or empty. A word in parentheses, such as \`auto\`, also selects the default. Secret settings are masked in all output.
 
 ## Where settings come from
 
-1. **Environment:** \`postgres.host\` is \`TROOP_POSTGRES_HOST\`; \`.\` and \`-\` become \`_\`. Empty variables are [mostly ignored](#placeholders-and-references).
+The first of these sources that has a setting takes precedence:
+
+1. **Environment:** \`postgres.host\` is \`TROOP_POSTGRES_HOST\`; \`.\` and \`-\` become \`_\`.
 2. **File:** the path given with \`-c\`, or else \`TROOP_CONFIG\`, or else \`/etc/troop/troop.yml\`.
 3. **[Kong's variables](kong-variables.md)**, with \`kong_env\`.
-4. **Defaults.**
 
-If a setting appears in several sources, the first one in this list takes precedence.
-Unknown settings and unknown \`TROOP_\` variables are errors, and so are values out of range. Variables that Kubernetes sets for a service named
-troop are ignored. \`TROOP_ADMIN_TOKEN\` is not a setting; it holds the token that [commands send](commands.md#which-node-does-a-command-ask).
+Unknown settings and \`TROOP_\` variables are errors, except for those that Kubernetes sets for a service named troop, and \`TROOP_ADMIN_TOKEN\`, which
+[commands send](commands.md#choose-which-node-a-command-uses).
 
 | Type | Values |
 |---|---|
 | string | Quote it if it contains \`#\`, \`&\`, \`!\` or \`: \`, as passwords often do. |
+| boolean, number | \`true\` or \`false\`. Numbers cannot be negative. |
 | size, duration | \`256MB\`, \`8k\`; \`250ms\`, \`1s\`, \`2m\`, \`1h\`. |
-| address | \`host:port\`, or just a port. Port 0 selects a free port. Write IPv6 addresses as \`[::1]:8000\`. [Listeners](listeners.md) accept a list, flags and \`off\`. |
-| file, path | \`~/\` is the home directory; other relative paths are resolved against the current directory. For certificates and keys, the \`_text\` variant accepts inline PEM instead of a path. Inline keys are masked in all output. |
+| address | \`host:port\`, \`[::1]:8000\`, or just a port. Port 0 selects a free port. [Listeners](listeners.md) accept a list, flags and \`off\`. |
+| file, path | \`~/\` is the home directory; other relative paths start at the current directory. |
 | list | A YAML list, or a comma-separated string. \`[]\` is the empty list. |
 
 ### Placeholders and references
 
-Troop does not substitute placeholders in settings, so replace them before the node starts.
-The following rules apply to \`troop.yml\`, environment variables and secret files:
+Troop does not substitute placeholders in \`troop.yml\`, environment variables or secret files.
 
 | The value contains | Result |
 |---|---|
-| a placeholder such as \`\${TOKEN}\`, \`$(TOKEN)\`, \`{{ token }}\` or \`<no value>\`, or a tag such as \`!vault\` | It is rejected. In an admin token file, that line grants no access. |
-| \`$\` or braces within a secret | These characters are part of the secret. A value such as \`$SECRET\` causes a warning, and \`$ADMIN_TOKEN\` and \`prod-\${TOKEN}\` are rejected as tokens. |
-| a [reference](vaults.md) such as \`{vault://env/token}\` or \`ci:{vault://fs/token}\` | It is resolved in secret settings and in Kong's variables, at startup and on reload. It is rejected everywhere else, including in \`keyring_keys\` and inside secret files. |
-| nothing | The default applies. However, an empty admin token is rejected if it would leave an Admin API unprotected, and so is an empty \`postgres.url\`, \`postgres.host\` or \`KONG_PG_HOST\` that would select the embedded Postgres. |
-| a name or quotes without a token, such as \`ci:\` or \`""\` | It is rejected. \`envsubst\` produces such values when a variable is not set. |
+| a placeholder such as \`\${TOKEN}\`, \`$(TOKEN)\`, \`{{ token }}\` or \`<no value>\`, or a tag such as \`!vault\` | It is rejected. So are \`ci:\` and \`""\`, which \`envsubst\` produces for an unset token. |
+| \`$\` or braces within a secret | They are part of the secret. \`$SECRET\` causes a warning, and \`$ADMIN_TOKEN\` and \`prod-\${TOKEN}\` are rejected as tokens. |
+| a [reference](vaults.md) such as \`{vault://env/token}\` or \`ci:{vault://fs/token}\` | It is resolved at startup and on reload in secret settings and Kong's variables. It is rejected elsewhere, including in \`keyring_keys\` and secret files. |
+| nothing | The default applies, unless an empty admin token would leave an Admin API unprotected, or an empty \`postgres.url\`, \`postgres.host\` or \`KONG_PG_HOST\` would select the embedded Postgres. These are rejected. |
 
-For a secret setting, prefer the \`_file\` variant, such as \`postgres.password_file\`, to a vault reference, because an administrator could use the same
-reference in a plugin to read the secret. If you reference an environment variable, \`troop reload\` must also run with the same environment as the node.
+Prefer a setting's \`_file\` variant to a vault reference, which an administrator could use in a plugin to read the secret. If you reference an environment
+variable, run \`troop reload\` with the node's environment.
 
 ### Secrets from files
 
-The \`_file\` variant of a secret setting, such as \`postgres.password_file\`, is the path to a file that contains the secret. Set only one of the two
-variants. If you change the path, run \`troop reload\`. Trailing newlines are ignored. Save the file as UTF-8, or as UTF-16 with a byte order mark.
+Set either a secret setting or its \`_file\` variant, such as \`postgres.password_file\`. The file must be UTF-8, or UTF-16 with a byte order mark. Trailing
+newlines are ignored.
 
-A node rereads its secret files every second, so you can rotate a secret without a reload. This also works for a mounted Kubernetes Secret, unless it
-uses \`subPath\`. A missing, empty or invalid file prevents startup; a running node keeps the previous secret and logs a warning.
-If the file contains a Postgres URL, a new user or password takes effect immediately, but any other change requires a restart.
+A node rereads these files every second, so rotating a secret needs no reload. This includes a mounted Kubernetes Secret, unless it uses \`subPath\`. In a
+Postgres URL, only the user and password can change without a restart. A missing, empty or invalid file prevents startup; a running node keeps the previous
+secret and logs a warning.
 
-Admin token files and key files contain one entry per line, or several separated by commas. Empty lines are ignored, and a \`#\` at the start of a
-line or after a space begins a comment. \`admin_api_token_file\` holds a single token, which may contain commas.
+Token and key files have entries separated by newlines or commas, except for \`admin_api_token_file\`, whose single token may contain commas. A \`#\` at the
+start of a line or after a space begins a comment, and empty lines are ignored.
 
 \`\`\`
 # Team payments
@@ -120,9 +122,8 @@ deploy:3f9c1b7e5a0d4c62b8e1
 gus@example.com: 9d04e6a1c7b35f28d0aa    # until March
 \`\`\`
 
-**A node never falls back to previous admin tokens.** An invalid line, such as one with a space in the name, grants no access, but the
-other lines still apply. An empty file grants no access, and the Admin APIs still require a token. The same is true if the file is deleted or
-becomes unreadable while the node is running. \`troop check\` and the node's log report invalid lines by number, and warn about tokens with fewer than 16 characters.
+**A node never falls back to previous admin tokens.** An invalid line, such as a placeholder, grants no access, but the others still apply. An empty, deleted
+or unreadable file grants no access, and a token is still required. \`troop check\` and the log report invalid lines, and tokens shorter than 16 characters.
 
 ${settingSections()}
 ## Settings without effect
@@ -133,36 +134,37 @@ effect: ${ignored.map(([name]) => `\`${name}\``).join(', ')}. \`troop check\` ex
 }
 
 function metricsPage(): string {
+  const needsPrometheus = ' Requires the prometheus plugin.'
+  const prometheusLead = 'These require the [prometheus](plugins/prometheus.md) plugin:\n\n'
   const groups = metricGroups.map(({ title, families }) => {
     const rows = [...Map.groupBy(families, sharedHelp)].map(([help, own]) => {
       const mark = own[0]?.type === 'histogram' ? ' (histogram)' : ''
-      return `| ${own.map(familyName).join(', ')}${mark} | ${cell(help)} |`
+      const meaning = help.replace(needsPrometheus, '')
+      const row = `| ${own.map(familyName).join(', ')}${mark} | ${cell(meaning)} |`
+      return { row, lead: meaning === help ? '' : prometheusLead }
     })
-    return `## ${title}\n\n| Metric | Meaning |\n|---|---|\n${rows.join('\n')}\n`
+    const tables = [...Map.groupBy(rows, ({ lead }) => lead)].map(
+      ([lead, own]) => `${lead}| Metric | Meaning |\n|---|---|\n${own.map(({ row }) => row).join('\n')}\n`,
+    )
+    return `## ${title}\n\n${tables.join('\n')}`
   })
   return `# Metrics
 
 <!-- Made from src/features by "npm run docs". -->
 
-The Admin API's \`GET /metrics\` endpoint returns one node's metrics in the Prometheus text format. It does not depend on Postgres or on other nodes.
+The Admin API's \`GET /metrics\` returns one node's metrics in the Prometheus text format, even without Postgres or other nodes.
 [The guide](../guides/monitoring.md) has a scrape configuration, [alerts](../deploy/alerts.yml) and a [Grafana dashboard](../deploy/dashboard.json).
 
 | Label | Values |
 |---|---|
-| \`api\`, \`route\`, \`service\` | Name or id. The oldest \`metrics.apis_max\` (200) of each kind have their own series; the others, and removed or renamed ones, are summed as \`other\`. |
-| \`level\` | \`workers\`: the caches of all workers, which are checked first. \`node\`: the cache behind them. |
-| \`reason\` | The cause of a failure or a refusal. [Errors](errors.md) explains the values for failed upstreams and refused requests. |
+| \`api\`, \`route\`, \`service\` | Name or id. Removed or renamed entities, and those beyond [\`metrics.apis_max\`](configuration.md#metricsapis_max), are summed as \`other\`. |
+| \`level\` | \`workers\`: the workers' caches. \`node\`: the cache behind them. |
+| \`reason\` | See [errors](errors.md#upstream-failures) for failed upstreams and rejected requests. |
 | \`thread\` | \`agent\`: the main thread. \`workers\`: all workers together. |
 
-Counters end in \`_total\`. They keep their values when a worker is replaced, and reset when the process restarts.
-
-The tables use a few Troop-specific terms; see the [glossary](glossary.md) for more:
-
-- The *filter* is an in-memory index that lets a node reject unknown credentials, such as a wrong API key, without querying Postgres.
-- An *event* is the record of one changed entity in the change log, the table that nodes read to pick up configuration changes.
-- A *probe* is a ping between nodes. A node *suspects* another that does not reply to its probe. The suspected node is marked as failed unless it
-  *refutes* the suspicion in time.
-- A [limit-conn](plugins/limit-conn.md) *slot* allows one open request. The *deciding node* allocates a limit's slots for the whole cluster.
+Counters end in \`_total\`, and only reset when the process restarts. The *filter* rejects unknown credentials without querying Postgres, and a *probe* is a ping
+between nodes. A node that misses one is *suspected*, and is marked as failed unless it *refutes* that in time. The *deciding node* allocates a
+[limit-conn](plugins/limit-conn.md) limit's slots for the cluster. The [glossary](glossary.md) has other terms.
 
 ${groups.join('\n')}`
 }

@@ -34,8 +34,8 @@ export function entitiesPage(): string {
 
 <!-- Made from the declarations of the entities by "npm run docs". -->
 
-Entities are the objects that make up a gateway's configuration, such as services, routes, consumers and plugins. This page lists their fields
-and defaults. For example, the following \`kong.yml\` defines three entities: a service, its route, and a plugin on that route.
+Entities make up a gateway's configuration, and have the same fields in the [Admin API](admin-api.md) and in [\`kong.yml\`](kong-file.md). This file defines a
+service, its route, and a plugin on that route:
 
 \`\`\`yaml
 _format_version: "3.0"
@@ -50,18 +50,18 @@ services:
     - name: key-auth
 \`\`\`
 
-You can configure entities through the [Admin API](admin-api.md) or in a [\`kong.yml\`](kong-file.md) file. Both use the same fields.
-Each plugin's \`config\` fields are described on [the plugin's own page](plugins.md#all-plugins).
+A plugin's \`config\` fields are on [its own page](plugins.md#all-plugins).
 
 ## How to read the tables
 
-- Each section heading is the name of the corresponding list in \`kong.yml\`.
-- A dotted name refers to a nested field. For example, \`healthchecks.threshold\` is \`{"healthchecks": {"threshold": 50}}\` in JSON. In a form, write \`healthchecks.threshold=50\`.
-- In the Admin API, a reference is written as \`{"id": "…"}\`. In a file, you can use the other entity's name, or nest the entity inside the one
-  that it refers to, in the way that routes are nested in their service.
-- In [Admin API paths](admin-api.md#entities), most entities have a field that you can use instead of the id, such as the name in \`/services/orders\`.
+- Each heading is the name of a list in \`kong.yml\`.
+- A dotted name is a nested field: \`healthchecks.threshold\` is \`{"healthchecks": {"threshold": 50}}\` in JSON.
+- A reference is \`{"id": "…"}\` in the Admin API. In a file, you can use the other entity's name, or nest the entity inside it.
+- An entity's *path key* can replace its id in [Admin API paths](admin-api.md#entities), as in \`/services/orders\`.
+- An entity is deleted when one of its *owners* is. One that *belongs to a consumer* has a required \`consumer\` field, which is an owner.
+- An entity that *accepts \`ttl\`* expires that many seconds after you set it.
 
-In addition to their own fields, entities have these common fields:
+Entities also have these common fields:
 
 ${fieldTable(leavesOf(identity))}
 
@@ -100,8 +100,8 @@ function pathsOf({ name, key, keyWithin }: Entity): string {
     )
     .map(({ path }) => path.replace(/:\w+/, '{id}'))
   const all = `Admin API: ${inCode(paths)}.`
-  if (key) return `${all} In a path, you can use its \`${key}\` instead of its id.`
-  return keyWithin ? `${all} In a nested path, you can use its \`${keyWithin}\` instead of its id.` : all
+  if (key) return `${all} Path key: \`${key}\`.`
+  return keyWithin ? `${all} Path key, in nested paths: \`${keyWithin}\`.` : all
 }
 
 function belongsToConsumer({ fields: { consumer } }: Entity): boolean {
@@ -110,17 +110,14 @@ function belongsToConsumer({ fields: { consumer } }: Entity): boolean {
 
 function peculiaritiesOf(entity: Entity): string[] {
   const { fields, expires, isIssued, isLogged, uniqueTogether = [] } = entity
-  const facts = uniqueTogether.map((names) => `The combination of ${inCode(names)} must be unique.`)
-  if (isIssued)
-    facts.push('These entities are created by plugins, so you cannot list them in a `kong.yml` file.')
-  if (expires && isLogged !== false)
-    facts.push('To make one expire, set `ttl` to its lifetime in seconds when you create or update it.')
-  if (belongsToConsumer(entity)) facts.push('Each one must specify its owner in the `consumer` field.')
-  const owners = Object.keys(fields).filter((name) => fields[name]?.on_delete === 'cascade')
-  if (owners.length > 0) facts.push(`It is deleted when its ${listOf(owners, ' or ')} is deleted.`)
+  const facts = uniqueTogether.map((names) => `Unique together: ${inCode(names)}.`)
+  if (isIssued) facts.push('Created by plugins, and not allowed in `kong.yml`.')
+  if (expires && isLogged !== false) facts.push('Accepts `ttl`.')
+  const isOfConsumer = belongsToConsumer(entity)
+  if (isOfConsumer) facts.push('Belongs to a consumer.')
+  const owners = Object.keys(fields).filter(
+    (name) => fields[name]?.on_delete === 'cascade' && !(isOfConsumer && name === 'consumer'),
+  )
+  if (owners.length > 0) facts.push(`${isOfConsumer ? 'Also owned' : 'Owned'} by ${inCode(owners)}.`)
   return facts
-}
-
-function listOf(names: readonly string[], separator: string): string {
-  return names.map((name) => inCode([name])).join(separator)
 }

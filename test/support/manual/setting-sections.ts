@@ -6,7 +6,7 @@ import { inCode } from './field-table.ts'
 const typeNames: Readonly<Record<Setting['type'], string>> = {
   text: 'string',
   number: 'integer',
-  boolean: '`true` or `false`',
+  boolean: 'boolean',
   duration: 'duration',
   listeners: 'list of addresses',
   'ip-address': 'IP address and port',
@@ -27,9 +27,9 @@ const typeNames: Readonly<Record<Setting['type'], string>> = {
  * reloaded.
  */
 const partlyReloaded: Readonly<Record<string, string>> = {
-  'postgres.url': '`troop reload` if only the user or password changes, otherwise restart the node',
-  'postgres.read_url': '`troop reload` if only the user or password changes, otherwise restart the node',
-  'cluster.encrypt': '`troop reload`, but restart the node when you set the first key or remove the last one',
+  'postgres.url': 'reload for a new user or password, otherwise restart',
+  'postgres.read_url': 'reload for a new user or password, otherwise restart',
+  'cluster.encrypt': 'reload, but restart to set the first key or remove the last',
 }
 
 export function settingSections(): string {
@@ -41,14 +41,18 @@ export function settingSections(): string {
 }
 
 function sectionOf([name, setting]: (typeof settingsList)[number]): string {
+  const type = `${setting.secret ? 'secret ' : ''}${typeOf(setting)}`
+  const usual = defaultOf(setting)
+  const facts = [
+    type.replace(/^\w/, (letter) => letter.toUpperCase()),
+    usual && `default${setting.defaultWord ? ` (\`${setting.defaultWord}\`)` : ''}: ${usual}`,
+    partlyReloaded[name] ?? (setting.reload ? 'reload' : 'restart'),
+  ]
   return `### \`${name}\`
 
 ${setting.help}
 
-- **Type:** ${typeOf(setting)}${setting.secret ? '; secret, masked in all output' : ''}
-- **Default:** ${defaultOf(setting)}${setting.defaultWord ? ` (\`${setting.defaultWord}\` means the default)` : ''}
-- **Variable:** \`${environmentName(name)}\`
-- **To apply a change:** ${partlyReloaded[name] ?? (setting.reload ? '`troop reload`' : 'restart the node')}
+*${facts.filter(Boolean).join('; ')}.* \`${environmentName(name)}\`
 `
 }
 
@@ -57,12 +61,15 @@ function typeOf(setting: Setting): string {
     return `${setting.choices.length > 1 ? 'one of' : 'only'} ${inCode(setting.choices)}`
   if (setting.type !== 'number') return typeNames[setting.type]
   const { fractional, unit, minimum, maximum } = setting
-  const range = maximum === undefined ? `at least ${minimum}` : `from ${minimum} to ${maximum}`
-  return `${fractional ? 'number' : typeNames.number}${unit ? ` (${unit})` : ''}, ${range}`
+  const type = `${fractional ? 'number' : typeNames.number}${unit ? ` (${unit})` : ''}`
+  if (maximum !== undefined) return `${type}, ${minimum}–${maximum}`
+  return minimum === 0 ? type : `${type}, at least ${minimum}`
 }
 
-function defaultOf(setting: Setting): string {
-  if (!('default' in setting) || setting.default === undefined) return setting.defaultText ?? 'none'
-  if (Array.isArray(setting.default)) return `\`[${setting.default.join(', ')}]\``
-  return `\`${setting.default}\`${'unit' in setting ? ` ${setting.unit}` : ''}`
+/** Returns undefined if the setting is unset or empty by default. */
+function defaultOf(setting: Setting): string | undefined {
+  if (!('default' in setting) || setting.default === undefined)
+    return setting.defaultText === 'none' ? undefined : setting.defaultText
+  if (!Array.isArray(setting.default)) return `\`${setting.default}\``
+  return setting.default.length > 0 || setting.defaultWord ? `\`[${setting.default.join(', ')}]\`` : undefined
 }
