@@ -54,7 +54,7 @@ const dataPlane = briefDataPlane.extend({
   version: text.describe('the Kong version'),
   sync_status: z
     .enum(['normal', 'plugin_set_incompatible', 'unknown'])
-    .describe('`unknown` if the data plane is unresponsive'),
+    .describe('`unknown` if it is unresponsive; `plugin_set_incompatible` if it lacks a plugin in use'),
   labels: anyObject.describe('contains `zone` if the data plane has one'),
   troop: z.object({ name: text, version: text }),
 })

@@ -30,7 +30,7 @@ const plainMemberList = z.object({ data: listOf(listedMember), total: count })
 
 const shownPosition = listedMember.extend({
   applied: countOrNull.describe('the last change number that the node has applied'),
-  lag: countOrNull.describe('the number of events that the node has not applied'),
+  lag: countOrNull.describe('the number of events that the node has not applied; null if unknown'),
   freshness: z
     .number()
     .min(0)
