@@ -88,8 +88,8 @@ export const adminSettings = {
     reload: true,
     guard: true,
     help:
-      'More tokens like `admin_api_token`. With `name:token`, the [history](history.md) records changes ' +
-      'under that name.',
+      'Tokens with full access, in addition to or instead of `admin_api_token`. With `name:token`, the ' +
+      '[history](history.md) records changes under that name.',
   },
   admin_api_tokens_file: {
     type: 'secret-file',

@@ -155,7 +155,7 @@ export const clusterSettings = {
     minimum: '50ms',
     help:
       'How often a node polls Postgres to confirm that it is up to date. Changes normally arrive ' +
-      'immediately, without polling.',
+      'immediately; polling catches any whose notification was missed.',
   },
   'cluster.max_staleness': {
     type: 'duration',
@@ -192,8 +192,8 @@ export const clusterSettings = {
     choices: ['unknown', 'zero'],
     help:
       'The lag that a node reports when it has caught up with the others, but Postgres cannot confirm ' +
-      'it. `unknown` sets `lag` to null and omits `troop_log_lag_events`. `zero` reports 0; ' +
-      '`troop_freshness_age_seconds` shows the age of the last confirmation.',
+      'it. `unknown` sets `lag` to null and omits `troop_log_lag_events`. `zero` reports 0, for ' +
+      'tools that need a number; `troop_freshness_age_seconds` shows the age of the last confirmation.',
   },
   'cluster.start_without_postgres': {
     type: 'text',

@@ -8,8 +8,8 @@ export const observabilitySettings = {
     minimum: 0,
     maximum: 10_000,
     help:
-      'How many routes, services and APIs, each, have their own metrics. The oldest do, and the rest are ' +
-      'summed as `other`. Each one with traffic adds about 30 series.',
+      'How many routes have their own metrics, and likewise services and APIs. The oldest are chosen, and ' +
+      'the rest are summed as `other`. Each one with traffic adds about 30 series.',
   },
   log_level: {
     type: 'text',

@@ -117,8 +117,8 @@ export const postgresSettings = {
     maximum: 1000,
     help:
       "Size of each node's [connection pool](postgres.md#connections) for writes and cache misses. A " +
-      'read replica gets a second pool. An idle node keeps one connection, or up to four with ' +
-      '`cluster.profile: wan`.',
+      'read replica gets a second pool of this size. An idle node keeps one connection, or up to four ' +
+      'with `cluster.profile: wan`.',
   },
   'postgres.connect_timeout': {
     type: 'duration',
@@ -142,9 +142,9 @@ export const postgresSettings = {
     form: 'replica-url',
     secret: true,
     help:
-      'URL of a read replica for uncached lookups, which also serves them while the primary is ' +
-      'unreachable. If it lags or does not respond, the primary is used. Credentials default to the ' +
-      "primary's.",
+      'The `postgres://…` URL of a read replica for uncached lookups, which also serves them while the ' +
+      'primary is unreachable. If it lags or does not respond, the primary is used. Credentials default ' +
+      "to the primary's.",
   },
   'postgres.read_url_file': {
     type: 'secret-file',
