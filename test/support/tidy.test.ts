@@ -296,11 +296,11 @@ describe('the repository', () => {
     expect(leaving.map(({ label }) => label)).to.deep.equal([])
   })
 
-  it('never links from a packaged page to docs/internals or docs/archive, which are not in the package', () => {
+  it('never links from a packaged page to docs/internals, which is not in the package', () => {
     const links = pages()
       .filter((page) => !/^(docs\/internals|src|test)\//.test(page))
       .flatMap(linksOf)
-      .filter(({ target }) => /^docs\/(internals|archive)\//.test(target))
+      .filter(({ target }) => /^docs\/internals\//.test(target))
     expect(links.map(({ label }) => label)).to.deep.equal([])
   })
 

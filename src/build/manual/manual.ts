@@ -14,7 +14,7 @@ const docs = join(root, 'docs')
 const site = join(root, 'dist', 'manual')
 
 const { version } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'))
-const paths = globSync('**/*.md', { cwd: docs, exclude: ['archive', 'internals'] })
+const paths = globSync('**/*.md', { cwd: docs, exclude: ['internals'] })
 const pages = await Promise.all(paths.sort().map(readPage))
 // Only linked files are published, since docs/deploy can hold a user's .env.
 const files = [...new Set(pages.flatMap(({ files }) => files))]

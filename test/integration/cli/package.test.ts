@@ -61,11 +61,10 @@ describe('npm package', () => {
     expect([...paths, ...sources].filter((path) => /^(\.\.\/)*src\/build\b/.test(path))).to.deep.equal([])
   })
 
-  it('has the manual, without the archive and the pages for contributors', async () => {
+  it('has the manual, without the pages for contributors', async () => {
     expect(await readdir(join(installed, 'docs')))
       .to.include('guides')
       .and.not.include('internals')
-      .and.not.include('archive')
   })
 
   it('has the manual as a site, whose libraries are not in the program', async () => {
