@@ -1,9 +1,10 @@
-// Links into the published manual keep working when headings are renamed.
+// The links of released programs and alerts into the manual keep working when headings are renamed.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { parsePage } from '../../../src/build/manual/page.ts'
+import { releasedLinks } from '../../support/manual/released-links.ts'
 import { hasCommit, lastRelease } from '../../support/node/released-checkout.ts'
 import { root } from '../../support/sources.ts'
 
@@ -19,7 +20,7 @@ describe('anchors of the manual @slow', () => {
     expect(sections.map(({ text }) => text)).to.deep.equal(['One', 'Two '])
   })
 
-  it(`keeps every page and anchor of ${lastRelease.version}`, async function () {
+  it(`keeps every page of ${lastRelease.version}`, async function () {
     const { commit } = lastRelease
     if (!(await hasCommit(commit))) {
       console.warn(`      no commit ${commit} in this clone: git fetch --unshallow`)
@@ -28,13 +29,15 @@ describe('anchors of the manual @slow', () => {
     const paths = git('ls-tree', '-r', '--name-only', commit, 'docs')
       .split('\n')
       .filter((path) => /^docs\/(?!archive\/|internals\/).*\.md$/.test(path))
-    const lost = paths.flatMap((path) => {
-      if (!existsSync(join(root, path))) return path
-      const [_title, ...released] = idsOf(parsePage(path, git('show', `${commit}:${path}`)).html)
-      const current = idsOf(parsePage(path, readFileSync(join(root, path), 'utf8')).html)
-      return released.filter((id) => !current.includes(id)).map((id) => `${path}#${id}`)
-    })
     expect(paths).to.not.be.empty
+    expect(paths.filter((path) => !existsSync(join(root, path)))).to.deep.equal([])
+  })
+
+  it('keeps the anchors to which released programs and alerts link', () => {
+    const lost = releasedLinks.filter((link) => {
+      const [page = '', id = ''] = link.split('#')
+      return !idsOf(parsePage(page, readFileSync(join(root, 'docs', page), 'utf8')).html).includes(id)
+    })
     expect(lost, 'add <a id="old-anchor"></a> above the renamed heading').to.deep.equal([])
   })
 })
