@@ -144,7 +144,7 @@ terminationGracePeriodSeconds: 75
 
 # Without persistence, bodies can take 1.25 GiB of ephemeral-storage per worker. With a limit below that,
 # lower settings.proxy.body_disk_budget, or the pod can be evicted.
-# Two busy workers take about 310 MB. Without a memory limit, full caches add up to 256 MB.
+# To size a node, see docs/reference/performance.md.
 resources:
   requests: {cpu: "1", memory: 384Mi}
   # limits: {memory: 512Mi}
