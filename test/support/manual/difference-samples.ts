@@ -260,14 +260,18 @@ export const unsampled: Readonly<Record<string, readonly string[]>> = {
   'it depends on DNS': ['The SRV records for a service', 'expired DNS answer'],
   'it depends on an unusual request or response': [
     'a trailing dot',
+    'encoded line break',
+    'an absolute URL',
     'would belong to another route',
     'method is unknown',
     'has no colon',
     'non-ASCII bytes',
     '| 417 |',
     '| 502 |',
+    '| 505 |',
     '| 508 |',
     'multiple `X-Forwarded-For` lines',
+    'A control character',
     'opens a WebSocket',
   ],
 }
