@@ -443,8 +443,8 @@ export class GatewayConfiguration {
       return unavailable.map((error) => ({ ...error, hint: PluginUnavailable.hint }))
     const slowHashingWarning = errorOf({
       code: 'secrets-hashed',
-      message: `comparing or hashing ${compared} passwords takes ${seconds} s`,
-      hint: 'an exported file contains their hashes, which is faster',
+      message: `checking or hashing ${compared} ${compared === 1 ? 'password' : 'passwords'} took ${seconds} s`,
+      hint: 'to avoid this delay, apply an exported file, which contains password hashes',
     })
     const checks = new EntryWarnings(plan.rowsOf)
     const warnings = [

@@ -109,5 +109,5 @@ function describeAbsence(sources: HistorySources, entity: Entity, kind: string, 
     isUuid(name.toLowerCase()) || (nameColumn(sources, entity) !== undefined && entity.name !== 'plugins')
   if (isNamed) return `the ${kind.replace(/s$/, '')} ${name} was not found on the gateway or in its log`
   const owners = foreignFields(entity).map(([field]) => field)
-  return `${entity.name} can be looked up by id${owners.length > 0 ? `, or in the history of their ${owners.join(' or ')}` : ''}`
+  return `${entity.name} can only be looked up by id${owners.length > 0 ? `, or in the history of their ${owners.join(' or ')}` : ''}`
 }

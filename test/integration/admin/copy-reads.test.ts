@@ -259,7 +259,7 @@ describe('reads of the local copy', () => {
     it('can be applied, with a warning that counts the rows left out', async () => {
       const { outcome, warnings } = await configuration().plan(requestOf(text))
       expect(outcome).to.equal('planned')
-      expect(warnings.map(({ message }) => message)).to.include('_rows is skipped: 1 of consumers')
+      expect(warnings.map(({ message }) => message)).to.include('_rows is skipped: consumers (1)')
     })
 
     it('is imported into a database with entities only with force, and then writes nothing twice @slow', async () => {

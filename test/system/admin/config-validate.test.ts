@@ -51,7 +51,7 @@ describe('troop config validate', () => {
     ).to.equal(`kong.yml:3: service shop, host: required field missing
 kong.yml:4: service shop, hots: unknown field
   did you mean host?
-teams/a.yaml:2: plugin mine: this gateway does not have it
+teams/a.yaml:2: plugin mine: not available on this gateway
 
 × 3 errors in 2 files
 `)

@@ -144,7 +144,7 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     const more = `${second}plugins:\n- name: saml\n- name: opa\n- name: opa\n`
     expect(
       (await apply(more)).stderr,
-    ).to.equal(`kong.yml:11: plugins saml and opa (2 times): this gateway does not have them
+    ).to.equal(`kong.yml:11: plugins saml and opa (2 times): not available on this gateway
   --skip-unknown applies the rest and lists the affected routes
 
 × Nothing was changed: 1 error in kong.yml
@@ -152,8 +152,8 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     const { stdout, stderr } = await apply(more, '--skip-unknown')
     expect(stdout).to.match(/^Nothing to change\. 2 /)
     expect(stderr.split('\n')).to.deep.equal([
-      'kong.yml:11: plugin saml: skipped because this gateway does not have it; route orders-write runs without it',
-      'kong.yml:12: plugin opa: skipped here and in line 13 because this gateway does not have it; route orders-write runs without it',
+      'kong.yml:11: plugin saml: skipped because it is not available on this gateway; route orders-write runs without it',
+      'kong.yml:12: plugin opa: skipped here and in line 13 because it is not available on this gateway; route orders-write runs without it',
       '',
     ])
   })

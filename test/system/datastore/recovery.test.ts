@@ -146,7 +146,7 @@ describe('a lost database', () => {
   it('can be exported from the copy of a running node', async () => {
     const { code, stderr } = await troop('config', 'export', '--copy', '-o', file)
     expect(code, stderr).to.equal(0)
-    expect(stderr).to.include(`change ${position},`).and.include('2 of apis').and.not.include('!')
+    expect(stderr).to.include(`change ${position},`).and.include('apis (2)').and.not.include('!')
   })
 
   it('can also be exported from the folder of a killed node, which then starts and reads from its local copy', async () => {

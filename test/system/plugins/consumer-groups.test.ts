@@ -101,7 +101,7 @@ describe('consumer groups on real nodes @slow', () => {
       JSON.stringify((await send({ ...plans('free'), ...part })).errors)
     expect(
       await faultOf({ consumer_groups: [{ name: 'gold', consumers: [{ custom_id: 'a' }] }] }),
-    ).to.include('requires its username or id')
+    ).to.include('must specify its username or id')
     expect(await faultOf(plans('glod'))).to.include('consumer group glod')
     expect(
       await faultOf({ consumers: [{ username: 'bob', groups: [{ name: 'gold', plugins: [] }] }] }),

@@ -117,7 +117,7 @@ export function describeMove(act: 'takes' | 'leaves' | 'keeps', other: string, w
   }
   const effect = `${verbs[weakness.kind]} its ${weakness.names}`
   if (act === 'takes') return `can take requests from ${other}, and ${effect}`
-  return act === 'leaves' ? `can leave requests to ${other}, which ${effect}` : effect
+  return act === 'leaves' ? `can let requests fall through to ${other}, which ${effect}` : effect
 }
 
 function alters(one: PluginRow, other: PluginRow): boolean {

@@ -20,7 +20,7 @@ function notSupportedError(omissions: readonly Omission[]): FileFault {
   const kind = group === 'lists' ? '' : `${isOne ? group.replace(/s$/, '') : group} `
   const location = { ...locationOf(source), entity: kind + listWithCounts(names) }
   const hint = group === 'vaults' && names.has('hcv') ? hcvAlternativeHint : undefined
-  return new NotSupported(`this gateway does not have ${isOne ? 'it' : 'them'}`, location, hint)
+  return new NotSupported('not available on this gateway', location, hint)
 }
 
 /** Lists names with their counts: `opa (2 times) and saml`. */
@@ -43,7 +43,7 @@ export function describeOmissions(omissions: readonly Omission[], plan: Plan): F
     const routes = new Set([...new Set(uses.map((use) => finder.routesOf(use)))].flat())
     const entity = group === 'lists' ? name : `${group.replace(/s$/, '')} ${name}`
     const pronoun = group === 'lists' ? 'them' : 'it'
-    const reason = `skipped${otherLines(uses)} because this gateway does not have ${pronoun}`
+    const reason = `skipped${otherLines(uses)} because ${group === 'lists' ? 'they are' : 'it is'} not available on this gateway`
     const message =
       routes.size === 0 ? reason : `${reason}; ${routesRunPhrase([...routes])} without ${pronoun}`
     return new NotSupported(message, { ...locationOf(source), entity })

@@ -62,7 +62,11 @@ export class EntryCollector {
     if (!entity || !Array.isArray(list.value)) return
     for (const item of membersOf(list).values()) {
       if (isObject(item.value)) this.#addEntry(entity, item, header, parent)
-      else this.#report.add(item, `each of the ${kind} must have fields, such as "${entity.key ?? 'id'}: …"`)
+      else
+        this.#report.add(
+          item,
+          `each item in ${kind} must be a map of fields, such as "${entity.key ?? 'id'}: …"`,
+        )
     }
   }
 
@@ -123,7 +127,7 @@ export class EntryCollector {
     }
     for (const item of membersOf(list).values()) {
       if (isObject(item.value) && (item.value.id ?? item.value[key ?? 'id']) == null) {
-        this.#report.add(item, `each of these ${kind} requires its ${key} or id`)
+        this.#report.add(item, `each item in this list of ${kind} must specify its ${key} or id`)
         continue
       }
       for (const [name, member] of membersOf(item))

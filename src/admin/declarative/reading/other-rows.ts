@@ -19,9 +19,9 @@ export function lineOf(row: Row): string {
   return JSON.stringify(row).replaceAll('$', '\\u0024')
 }
 
-/** Formats the row counts, e.g. `2 of apis, 40 of gateway_sessions`. */
+/** Formats the row counts, e.g. `apis (2), gateway_sessions (40)`. */
 export function countOtherRows(rows: ReadonlyMap<string, { readonly length: number }>): string {
-  return [...rows].map(([table, { length }]) => `${length} of ${table}`).join(', ')
+  return [...rows].map(([table, { length }]) => `${table} (${length})`).join(', ')
 }
 
 /** Collects the `_rows` of all files, and adds a `RowsLeftOut` warning for each file that has any. */

@@ -297,7 +297,7 @@ consumers:
   describe('at POST /config', () => {
     it('get errors that identify a missing plugin and an unknown field', async () => {
       const { body } = await ask('POST', '/config', `${file}  nick: a\nplugins: [{name: ask-porter}]`)
-      const lacking = 'plugin ask-porter: this gateway does not have it'
+      const lacking = 'plugin ask-porter: not available on this gateway'
       expect(body.message).to.equal(
         `declarative config is invalid: config:18: consumer ann, nick: unknown field; config:19: ${lacking}`,
       )
@@ -398,7 +398,7 @@ services:
 plugins:
 - {name: porter, route: bays}`
       expect(await skipping(more)).to.deep.equal([
-        '8 plugin porter: skipped here and in line 10 because this gateway does not have it; routes till and bays run without it',
+        '8 plugin porter: skipped here and in line 10 because it is not available on this gateway; routes till and bays run without it',
       ])
     })
 
@@ -429,8 +429,8 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
 
     it('get no route listed for a skipped plugin that would not have run', async () => {
       expect(await skipping('plugins: [{name: porter, enabled: false}]\nlicenses: [{}]')).to.deep.equal([
-        '8 plugin porter: skipped because this gateway does not have it',
-        '9 licenses: skipped because this gateway does not have them',
+        '8 plugin porter: skipped because it is not available on this gateway',
+        '9 licenses: skipped because they are not available on this gateway',
       ])
     })
   })

@@ -29,7 +29,7 @@ const itemsAt = (...paths: string[]) => service('items', { paths })
 const [orders, web, items] = [ordersWith({}), webWith({}), itemsWith()]
 const takes = (name: string, effect = 'lacks') =>
   `route ${name} can take requests from route orders, and ${effect} its key-auth`
-const leaves = 'route orders can leave requests to route web, which lacks its key-auth'
+const leaves = 'route orders can let requests fall through to route web, which lacks its key-auth'
 
 /** The services that replace `orders` and `web`, and the warnings. */
 const changes: Readonly<Record<string, readonly [readonly object[], ...string[]]>> = {

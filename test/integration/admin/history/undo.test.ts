@@ -315,7 +315,7 @@ describeWithKeyring('undo', (keys) => {
     it('a protected route whose requests fall to an unprotected route @slow', async () => {
       await withRoutes('{ name: all, paths: [/] }')
       expect(await openingsOf(await withRoutes('{ name: all, paths: [/] }', guarded))).to.deep.equal([
-        'guard: route admin can leave requests to route all, which lacks its key-auth',
+        'guard: route admin can let requests fall through to route all, which lacks its key-auth',
       ])
     })
 
@@ -354,7 +354,7 @@ describeWithKeyring('undo', (keys) => {
       await write('POST', '/routes', { name: 'all', paths: ['/'] })
       await write('PATCH', '/services/orders', { enabled: false })
       expect(await openingsOf(await write('PATCH', '/services/orders', { enabled: true }))).to.deep.equal([
-        'guard: service orders can leave requests to route all, which lacks its key-auth',
+        'guard: service orders can let requests fall through to route all, which lacks its key-auth',
       ])
     })
 
@@ -367,7 +367,7 @@ describeWithKeyring('undo', (keys) => {
 services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port, guard)}, ${routeOf('open', 2)}] }]`)
       await withPort(1)
       expect(await openingsOf(await withPort(2))).to.deep.equal([
-        'guard: route inner can leave requests to route open, which lacks its ip-restriction',
+        'guard: route inner can let requests fall through to route open, which lacks its ip-restriction',
       ])
     })
 
@@ -377,7 +377,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       await write('POST', '/plugins', { name: 'key-auth' })
       const position = await write('POST', '/services/s/routes', { name: 'admin', paths: ['/admin'] })
       expect(await openingsOf(position)).to.deep.equal([
-        'guard: route admin can leave requests to route all, which has different settings for its key-auth',
+        'guard: route admin can let requests fall through to route all, which has different settings for its key-auth',
       ])
     })
 
@@ -490,7 +490,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       await withRoutes(open)
       const position = await withRoutes(open, guarded.replace('paths', 'hosts: [shop.test], paths'))
       expect(await openingsOf(position)).to.deep.equal([
-        'guard: route admin can leave requests to route all, which lacks its key-auth',
+        'guard: route admin can let requests fall through to route all, which lacks its key-auth',
       ])
     })
 

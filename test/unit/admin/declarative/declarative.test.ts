@@ -448,9 +448,9 @@ services: [{host: h, plugins: [{name: opa}]}]
 vaults: [{name: hcv, prefix: safe}]
 filter_chains: [{name: f}]`),
     ).to.deep.equal([
-      'kong.yml:2: plugins opa (2 times) and saml: this gateway does not have them',
-      'kong.yml:4: vault hcv: this gateway does not have it / have Vault Agent write files for the fs vault (docs/guides/vault.md)',
-      'kong.yml:5: filter_chains: this gateway does not have them',
+      'kong.yml:2: plugins opa (2 times) and saml: not available on this gateway',
+      'kong.yml:4: vault hcv: not available on this gateway / have Vault Agent write files for the fs vault (docs/guides/vault.md)',
+      'kong.yml:5: filter_chains: not available on this gateway',
     ])
   })
 
@@ -461,7 +461,7 @@ filter_chains: [{name: f}]`),
       'kong.yml:3: there is no plugin named rate-limitng / did you mean rate-limiting?',
       'kong.yml:4: there is no plugin named Key_Auth / did you mean key-auth?',
       'kong.yml:5: there is no plugin named promethues / did you mean prometheus?',
-      'kong.yml:6: plugins key-auth-enc, saml, jq and opa: this gateway does not have them',
+      'kong.yml:6: plugins key-auth-enc, saml, jq and opa: not available on this gateway',
     ])
   })
 

@@ -21,9 +21,9 @@ const refused: Readonly<Record<string, RegExp>> = {
 
 /** The expected error or warning for each of the other files. */
 const causes: Readonly<Record<string, RegExp>> = {
-  '11-deck-dump-oidc-nulls.yml': /:17: plugin oidc: this gateway does not have it$/,
+  '11-deck-dump-oidc-nulls.yml': /:17: plugin oidc: not available on this gateway$/,
   '30-certificate-chain-with-snis.yaml':
-    /:29: plugin client-certificate-headers: this gateway does not have it$/,
+    /:29: plugin client-certificate-headers: not available on this gateway$/,
   '30-custom-plugins-quoted-yes.yml':
     /:22: plugins many-houses \(3 times\), house-roles \(3 times\) and oidc: /,
   '30-deck-tags-healthchecks-env.yaml':
