@@ -54,7 +54,8 @@ export class Tail extends AdminCommand {
 
   #printNotice([name, data]: TailEvent): void {
     if (name === 'ready') this.printer.line('info', `Watching ${data.watched} of ${data.nodes} nodes.`)
-    if (name === 'gap') this.printer.line('warn', `Skipped ${data.left_out} of the requests.`)
+    if (name === 'gap')
+      this.printer.line('warn', `Skipped ${data.left_out} ${data.left_out === 1 ? 'request' : 'requests'}.`)
     if (name === 'node')
       this.printer.line(
         data.state === 'watched' ? 'info' : 'warn',

@@ -120,6 +120,6 @@ export class ConfigExport extends TroopCommand {
     const names = await readdir(parent).catch(() => [])
     const flags = names.sort().map((name) => `--copy-dir ${join(parent, name)}`)
     if (flags.length > 0)
-      this.printer.line('warn', 'The node has set aside earlier copies. To export one, use:', flags)
+      this.printer.line('warn', 'The node has archived earlier local copies. To export one, use:', flags)
   }
 }

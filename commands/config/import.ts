@@ -38,7 +38,10 @@ export class ConfigImport extends TroopCommand {
       await schema.migrate((line) => this.printer.step(line), keyring.find(keyId)?.id)
       const active = keyId && (await sealing.read()).activation.key_id
       if (active !== keyId)
-        this.printer.line('warn', `The copy used the key ${keyId}, but this database has ${active ?? 'none'}`)
+        this.printer.line(
+          'warn',
+          `The exported copy was encrypted with the key ${keyId}, but this database uses ${active ?? 'no key'}`,
+        )
       await schema.initializeCluster()
       return (await schema.configuration()).import(request, 'troop config import', flags.force)
     })

@@ -63,7 +63,7 @@ export class PluginCreate extends TroopCommand {
         'in another terminal, add a service and a route that uses it, and call the route',
         requests.map((request) => `curl -s ${request}`).join('\n  '),
       ],
-      ['take that away again', `curl -s -X DELETE ${admin}/routes/${name} ${service}`],
+      ['remove the route and the service', `curl -s -X DELETE ${admin}/routes/${name} ${service}`],
     ]
     return steps.flatMap(([what, command]) => ['', `  # ${what}`, `  ${command}`])
   }

@@ -22,7 +22,10 @@ export function startedLines(view: NodeView, path: string | undefined): string[]
   const settings = ['settings', path ?? 'built-in defaults'] as const
   const summary = describeLink(view.status) ?? agreementOf(view.cluster.members).summary
   const { admin_listen, admin_ssl_listen } = view.status.listeners
-  const next = ['', 'Open the admin address for the Admin UI, or run: troop config apply kong.yml']
+  const next = [
+    '',
+    'Open the admin URL in a browser to use the Admin UI, or run: troop config apply kong.yml',
+  ]
   return [
     `${nodeName(view)} is serving. ${summary}`,
     '',
@@ -82,7 +85,7 @@ function describeLag(view: NodeView): string {
   const { lag = null, freshnessMs = null } = ownPosition(view) ?? {}
   // A recent confirmation means nothing once the link is lost, since writes no longer wait for the node.
   if (lag === 0 && !view.status.link?.failure) return ' and is up to date'
-  if (lag) return `; it is missing ${lag} changes`
+  if (lag) return `; it is missing ${lag} ${lag === 1 ? 'change' : 'changes'}`
   return `; it may be missing changes (${describeFreshness(freshnessMs)})`
 }
 

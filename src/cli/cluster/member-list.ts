@@ -93,7 +93,7 @@ export function memberReport(
 function adviceForZone(zone: string, width: number): string[] {
   return [
     ...wrapped(
-      `If ${zone} is only cut off, its clients get the configuration it had at that time.`,
+      `If ${zone} is still running but disconnected, it serves the last configuration it received.`,
       width,
       '  ',
     ),

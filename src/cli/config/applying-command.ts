@@ -138,7 +138,7 @@ export abstract class ApplyingCommand extends TroopCommand {
     if (!shadow || (strict ? plan.shadow?.reasons : plan.shadow) || plan.outcome === 'refused') return plan
     const [flag, version] = strict ? ['--strict', '0.7.0'] : ['--shadow', '0.6.0']
     const hint = `nothing was changed; upgrade that node, or use --admin to select one with ${version} or newer`
-    throw new AdminFailed(admin.url, `its node is too old for ${flag}`, undefined, hint)
+    throw new AdminFailed(admin.url, `the node's version does not support ${flag}`, undefined, hint)
   }
 
   async #prepareWatch(admin: AdminAccess, flags: ApplyOptions): Promise<ChangeWatch | undefined> {

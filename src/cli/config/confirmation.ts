@@ -12,7 +12,8 @@ type Rejection = Pick<ReportedError, 'code' | 'message' | 'hint'>
 const shadowRejections = {
   passed: {
     code: 'no-answer',
-    message: 'a shadowed change requires confirmation, but prompting is not possible here.',
+    message:
+      'the shadow run passed and the change requires confirmation, but prompting is not possible here.',
     hint: 'Run it with --yes.',
   },
   stopped: {
@@ -35,8 +36,8 @@ export function confirmOperation(
   const count = plan[act]
   const isAll = changesIn(plan) === count
   const question = isAll
-    ? `${act.replace(/^./, (first) => first.toUpperCase())} ${count}?`
-    : `Apply all, and ${act} ${count}?`
+    ? `${act.replace(/^./, (first) => first.toUpperCase())} ${countEntities(count)}?`
+    : `Apply all changes and ${act} ${countEntities(count)}?`
   return promptForConfirmation(question, mayPrompt, {
     code: 'no-answer',
     message:
@@ -57,7 +58,8 @@ export async function confirmAfterShadow(
 ): Promise<ReportedError | undefined> {
   const { outcome = 'unchanged', reasons = [] } = plan.shadow ?? {}
   if (outcome === 'unchanged' || (outcome === 'passed' && isAgreed)) return undefined
-  const question = plan.delete > 0 ? `Apply all, and delete ${plan.delete}?` : 'Apply all?'
+  const question =
+    plan.delete > 0 ? `Apply all changes and delete ${countEntities(plan.delete)}?` : 'Apply all changes?'
   const { code, message, hint: general } = shadowRejections[outcome]
   const hint = reasons.map((reason) => reason.hint).join(' ') || general
   const rejection = await promptForConfirmation(question, mayPrompt && !isAgreed, { code, message, hint })
@@ -65,9 +67,9 @@ export async function confirmAfterShadow(
 }
 
 export function confirmOpenings(plan: UndoReport, mayPrompt: boolean): Promise<ReportedError | undefined> {
-  const deletes = plan.delete > 0 ? `, delete ${plan.delete}` : ''
+  const deletes = plan.delete > 0 ? `, delete ${countEntities(plan.delete)},` : ''
   return promptForConfirmation(
-    `Undo all${deletes}, and allow requests that are currently rejected?`,
+    `Apply this undo${deletes} and allow requests that are currently rejected?`,
     mayPrompt,
     {
       code: 'undo-opens',
@@ -75,6 +77,10 @@ export function confirmOpenings(plan: UndoReport, mayPrompt: boolean): Promise<R
       hint: `If this is intended, run it with ${plan.delete > 0 ? '--yes and ' : ''}--allow-opening.`,
     },
   )
+}
+
+function countEntities(count: number): string {
+  return `${count} ${count === 1 ? 'entity' : 'entities'}`
 }
 
 /** @param withoutPrompt  the rejection to return if prompting is not possible */

@@ -67,7 +67,7 @@ export function watchLines(report: WatchReport, commands: UndoCommands): WatchLi
 function outcomeLines(report: WatchReport, commands: UndoCommands): WatchLine[] {
   const { outcome, undo, failure, unjudged } = report
   const time = secondsOf(report.watchedMs)
-  const stays = `The change stays. To take it back: ${commands.change}`
+  const stays = `The change is still in place. To undo it: ${commands.change}`
   const rises = shortened(report.rises.map(describeRise))
   switch (outcome) {
     case 'steady': {
@@ -112,13 +112,13 @@ function outcomeLines(report: WatchReport, commands: UndoCommands): WatchLine[] 
 
 function describeRequiredTraffic({ variants, unjudged }: WatchReport): string {
   return variants || unjudged.some(({ canary }) => canary)
-    ? `Each variant needs ${minRequests}. A caller stays on one variant, unless the canary has "hash: none".`
-    : `A route needs ${minRequests} before the change and ${minRequests} after it.`
+    ? `Each variant needs ${minRequests} requests. A caller stays on one variant, unless the canary has "hash: none".`
+    : `A route needs ${minRequests} requests before the change and ${minRequests} after it.`
 }
 
 function undoneLines(undo: UndoReport | null, commands: UndoCommands): string[] {
   const opened = shortened(
-    undo?.openings.map(({ message }) => `As --allow-opening permits, ${message}.`) ?? [],
+    undo?.openings.map(({ message }) => `Allowed by --allow-opening: ${message}.`) ?? [],
   )
   const nodeCount = `The undo is on ${undo?.applied} of ${undo?.nodes} nodes.`
   return [...opened, `${nodeCount} To reapply the change: ${commands.undo}`]

@@ -43,7 +43,7 @@ export function nodesWithout({ keys, nodes, unanswered }: KeyringReport, id: str
 }
 
 export function describeProgress({ done, rows }: ActivationReport): string {
-  return rows === null ? 'Waiting for open writes' : `Rewriting, ${done} of ${rows} entities`
+  return rows === null ? 'Waiting for writes in progress' : `Rewriting, ${done} of ${rows} entities`
 }
 
 /** The lines before the confirmation prompt. */

@@ -221,7 +221,9 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
     expect([code, stdout.split('\n')[0]]).to.deep.equal([0, '+ service more  http://more.test'])
     await writeFile(path, second)
     const asked = await line.onTerminal('config', 'apply', path, '--prune')
-    expect(asked.stdout).to.match(/- service more\n\n1 to delete, 2 unchanged\.\n[\s\S]*Delete 1\? \[y\/N\] /)
+    expect(asked.stdout).to.match(
+      /- service more\n\n1 to delete, 2 unchanged\.\n[\s\S]*Delete 1 entity\? \[y\/N\] /,
+    )
     const answered = async (answer: string) => {
       const { code, stdout } = await line.answerOnTerminal(answer, 'config', 'apply', path, '--prune')
       return [code, /the answer was no|On 1 of 1 nodes/.exec(stdout)?.[0]]
@@ -380,7 +382,9 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
       const words = ['config', 'apply', path, '--tags', 'stopped', '--watch', '10m']
       const { code, stderr } = await line.interruptAt('Watching', ...words)
       expect([code, await statusOf('stopped')]).to.deep.equal([130, 502])
-      expect(stderr).to.match(/! Stopped watching after \d+ s\.\n {2}The change stays\. .* undo \d+\n$/)
+      expect(stderr).to.match(
+        /! Stopped watching after \d+ s\.\n {2}The change is still in place\. .* undo \d+\n$/,
+      )
     })
   })
 

@@ -123,7 +123,7 @@ describe('a shadow run', () => {
       .to.include('Nothing is known about this change.')
       .and.include('No requests: route reports.')
     const older = await troop(old, [mistakes.deletion], '--yes')
-    expect(older.stderr).to.include('too old for --shadow')
+    expect(older.stderr).to.include('does not support --shadow')
     expect([idle.code, older.code, await position()]).to.deep.equal([7, 1, before])
     expect((await troop(hub, [], '--yes')).code).to.equal(0)
   })

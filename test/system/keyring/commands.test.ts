@@ -137,7 +137,11 @@ describe('troop keyring activate', () => {
     const { position } = await state()
     const words = ['keyring', 'activate', second.id, '--yes', '--admin', node.gatewayAdmin]
     await whileHeldUp(async () => {
-      expectExit(await line.interruptAt('Waiting for open writes', ...words), 130, 'The activation continues')
+      expectExit(
+        await line.interruptAt('Waiting for writes in progress', ...words),
+        130,
+        'The activation continues',
+      )
       expectExit(await keyring('list'), 0, 'An activation is running')
     })
     await eventually(async () => {

@@ -42,7 +42,7 @@ describe('the status of a node on a terminal', () => {
       '  admin     http://127.0.0.1:8002',
       '  settings  /etc/troop/troop.yml',
       '',
-      'Open the admin address for the Admin UI, or run: troop config apply kong.yml',
+      'Open the admin URL in a browser to use the Admin UI, or run: troop config apply kong.yml',
     ])
   })
 

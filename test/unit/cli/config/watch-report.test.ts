@@ -34,7 +34,7 @@ describe('the printed outcome of --watch', () => {
   })
 
   it('reports that the change stays if there were too few requests, or no statistics', () => {
-    const stays = 'The change stays. To take it back: troop undo 7'
+    const stays = 'The change is still in place. To undo it: troop undo 7'
     expect(linesOf({ outcome: 'too-few' })).to.include.members([
       `Too few requests to judge in 60 s: ${figures}`,
       stays,
@@ -52,7 +52,7 @@ describe('the printed outcome of --watch', () => {
       .to.include('hash: none')
       .and.not.include('before the change')
     expect(textOf([route]))
-      .to.include('10 before the change')
+      .to.include('10 requests before the change')
       .and.not.include('hash')
   })
 
