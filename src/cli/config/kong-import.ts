@@ -89,7 +89,8 @@ async function transferOf(request: ImportRequest): Promise<Transfer> {
     services,
     replaces: request.replace ? 'all' : undefined,
     report: (line) => printer.line('info', line),
-    onFinding: ({ severity, text }) => printer.line(severity, text),
+    onFinding: ({ severity, text }) =>
+      severity === 'note' ? printer.line('info', `Note: ${text}`) : printer.line(severity, text),
   }
 }
 

@@ -1,9 +1,20 @@
 // Finds the differences from Kong that a stored row reveals. The differences for plugins are in
 // plugin-differences.ts.
-import { type Json, type JsonObject, memberAt, type Row, stringsIn } from '../../base/json.ts'
+import { isObject, type Json, type JsonObject, memberAt, type Row, stringsIn } from '../../base/json.ts'
 import { tokensOf } from '../../model/regex/regex-tokens.ts'
 import { listsOnlyStreams } from '../../model/stream-plugins.ts'
-import { type Differences, findPluginDifferences, hasMatch, luaCodeDifference } from './plugin-differences.ts'
+import {
+  act,
+  type Differences,
+  findPluginDifferences,
+  hasMatch,
+  luaCodeDifference,
+} from './plugin-differences.ts'
+
+export interface Difference {
+  readonly rank: 'act' | 'note'
+  readonly text: string
+}
 
 export interface DifferenceOptions {
   /** The setting `proxy.upstream_verify`. */
@@ -23,8 +34,10 @@ const byEntity: Readonly<Record<string, (row: Row, options: DifferenceOptions) =
     verifiesTls &&
       tls_verify === null &&
       hasMatch(protocol, /^(?:https|grpcs|tls)$/) &&
-      'tls_verify is not set, so Troop verifies their certificates whereas Kong did not by default; ' +
-        `for a private CA, set ca_certificates or ${authority}`,
+      act(
+        'tls_verify is not set, so Troop verifies their certificates whereas Kong did not by default; ' +
+          `for a private CA, set ca_certificates or ${authority}`,
+      ),
     hasMatch(protocol, /^grpc/) &&
       'write_timeout has no effect on gRPC, and errors have different gRPC statuses',
   ],
@@ -36,9 +49,13 @@ const byEntity: Readonly<Record<string, (row: Row, options: DifferenceOptions) =
   plugins: pluginDifferences,
 }
 
-export function findDifferences(entity: string, row: Row, options: DifferenceOptions): string[] {
+export function findDifferences(entity: string, row: Row, options: DifferenceOptions): Difference[] {
   const found = byEntity[entity]?.(row, options) ?? []
-  return found.filter((text) => typeof text === 'string').filter(Boolean)
+  return found
+    .filter(Boolean)
+    .map((one) =>
+      isObject(one) ? { rank: 'act', text: String(one.act) } : { rank: 'note', text: String(one) },
+    )
 }
 
 function routeDifferences(route: Row): Differences {
@@ -50,15 +67,16 @@ function routeDifferences(route: Row): Differences {
     regexes.length > 0 &&
       regex_priority !== 0 &&
       regex_priority !== 1 &&
-      'the higher regex_priority always wins',
+      act('the higher regex_priority always wins'),
     conditions.length >= 4 &&
       'with four or more conditions, exact hosts and regular expressions still rank first',
     Array.isArray(hosts) && hosts.length === 0 && "an empty hosts list does not raise the route's rank",
-    regexes.some(hasAlternatives) && 'each alternative in a path regex matches only at the start of the path',
-    hasMatch(expression, /net\.dst\.port/) && "net.dst.port is the listener's port, not the one in Host",
+    regexes.some(hasAlternatives) &&
+      act('each alternative in a path regex matches only at the start of the path'),
+    hasMatch(expression, /net\.dst\.port/) && act("net.dst.port is the listener's port, not the one in Host"),
     strip_path &&
       hasMatch(expression, /http\.path\s*(?:=\^|~\s*(?:r#)?"[^^])/) &&
-      'strip_path only removes a match at the start of the path',
+      act('strip_path only removes a match at the start of the path'),
     !expression &&
       String(protocols) === 'http' &&
       "HTTPS requests match too, unlike with Kong's router_flavor expressions",
@@ -105,16 +123,20 @@ function pluginDifferences(row: Row, { verifiesTls, customPlugins }: DifferenceO
     name === 'aws-lambda' &&
       !memberAt(config, ['disable_https']) &&
       isSelfHosted(memberAt(config, ['host'])) &&
-      'config.host: Troop verifies its certificate whereas Kong did not; for a private CA, set ' +
-        `${authority}`,
+      act(
+        'config.host: Troop verifies its certificate whereas Kong did not; for a private CA, set ' +
+          `${authority}`,
+      ),
     verifiesTls &&
       hasMatch(url, /^https:/i) &&
       isSelfHosted(url) &&
-      'Troop verifies the certificate of upstream_url whereas Kong did not by default; for a private ' +
-        `CA, set ${authority}, or give the route's service the protocol https and ca_certificates`,
+      act(
+        'Troop verifies the certificate of upstream_url whereas Kong did not by default; for a private ' +
+          `CA, set ${authority}, or give the route's service the protocol https and ca_certificates`,
+      ),
     service != null &&
       listsOnlyStreams(row) &&
-      "unless it is a logging plugin, it also runs on the service's HTTP requests",
+      act("unless it is a logging plugin, it also runs on the service's HTTP requests"),
     ...findPluginDifferences(String(name), config as JsonObject),
   ]
 }

@@ -6,7 +6,12 @@ import type { GatewayModel } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
 import { CheckedRows, checkedKinds } from '../../model/warnings/checked-rows.ts'
 import { findEntityWarnings } from '../../model/warnings/entity-warnings.ts'
-import { labelOf } from './row-conversion.ts'
+
+export interface RowWarning {
+  readonly entity: Entity
+  readonly row: Row
+  readonly text: string
+}
 
 export class ImportedRows {
   readonly #entities = new Map<Row, Entity>()
@@ -16,7 +21,7 @@ export class ImportedRows {
     if (!row.consumer && checkedKinds.some((kind) => kind === entity.name)) this.#entities.set(row, entity)
   }
 
-  findWarnings(model: GatewayModel): string[] {
+  findWarnings(model: GatewayModel): RowWarning[] {
     const entityOf = (row: Row) => this.#entities.get(row) as Entity
     const byKind = Map.groupBy(this.#entities.keys(), (row) => entityOf(row).name)
     const rows = new CheckedRows({
@@ -24,8 +29,10 @@ export class ImportedRows {
       isWritten: () => true,
       nameOf: ({ name, id }) => String(name ?? id),
     })
-    return findEntityWarnings(rows, model).map(
-      ({ row, hint, ...warning }) => `${labelOf(entityOf(row), row)}: ${describeWarning(warning)}; ${hint}`,
-    )
+    return findEntityWarnings(rows, model).map(({ row, hint, ...warning }) => ({
+      entity: entityOf(row),
+      row,
+      text: `${describeWarning(warning)}; ${hint}`,
+    }))
   }
 }

@@ -4,16 +4,18 @@ import type { Row } from '../../base/json.ts'
 import { workspace } from '../../model/logged-row.ts'
 import type { GatewayModel } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
-import { ImportedRows } from './imported-rows.ts'
+import { ImportedRows, type RowWarning } from './imported-rows.ts'
 import type { KongSnapshot, KongTable } from './kong-snapshot.ts'
 import { convertRow, labelOf } from './row-conversion.ts'
-import type { RuntimeWarnings } from './runtime-warnings.ts'
+import { namesPerLine, type RuntimeWarnings } from './runtime-warnings.ts'
 import { planTables, type TablePlan } from './table-plan.ts'
 
 export interface Finding {
-  /** An error stops the import. */
-  readonly severity: 'warn' | 'error'
+  /** An error stops the import, and a warning needs action. Notes need none, and come last. */
+  readonly severity: 'note' | 'warn' | 'error'
   readonly text: string
+  /** For a difference from Kong, the text without the entities. Many entities take several findings. */
+  readonly difference?: string
 }
 
 export interface Inventory {
@@ -46,6 +48,8 @@ export class KongReader {
   readonly #imported = new ImportedRows()
   /** The id of Kong's workspace, until a warning has reported it. */
   #kongWorkspaceId: string | undefined
+  /** Held back until the end. Their number does not depend on the number of rows. */
+  readonly #notes: string[] = []
   #errors = 0
   #warnings = 0
 
@@ -73,8 +77,10 @@ export class KongReader {
       }
     }
     for (const warning of await runtimeWarnings.summarize()) this.#report('warn', warning)
-    for (const warning of this.#imported.findWarnings(model)) this.#report('warn', warning)
-    for (const warning of runtimeWarnings.listDifferences()) this.#report('warn', warning)
+    this.#reportRows(this.#imported.findWarnings(model))
+    for (const { rank, subject, text } of runtimeWarnings.listDifferences())
+      this.#report(rank === 'act' ? 'warn' : 'note', `${subject}: ${text}`, { difference: text })
+    for (const note of this.#notes) this.#report('note', note)
     return { counts, errors: this.#errors, warnings: this.#warnings }
   }
 
@@ -91,13 +97,17 @@ export class KongReader {
       enabled && (workspaceReaders.test(String(name)) || this.#options.luaPlugins.has(name))
     if (!this.#kongWorkspaceId || !plugins.some(readsId)) return
     const change = `from ${this.#kongWorkspaceId} to ${workspace.id}`
-    this.#report('warn', `workspaces: the id changes ${change} in log records, statsd's metrics and Lua`)
+    this.#notes.push(`workspaces: the id changes ${change} in log records, statsd's metrics and Lua`)
     this.#kongWorkspaceId = undefined
   }
 
   async #checkOtherTables({ skipped, unknown }: TablePlan): Promise<void> {
-    for (const { table, effect } of skipped)
-      if (await this.#snapshot.count(table)) this.#report('warn', `${table.name}: not imported; ${effect}`)
+    for (const { table, effect, isNote } of skipped) {
+      if (!(await this.#snapshot.count(table))) continue
+      const text = `${table.name}: not imported; ${effect}`
+      if (isNote) this.#notes.push(text)
+      else this.#report('warn', text)
+    }
     for (const table of unknown)
       if (await this.#snapshot.count(table))
         this.#report('error', `${table.name}: the table has rows, and this gateway has no such entity`)
@@ -115,23 +125,35 @@ export class KongReader {
 
   async #convert(entity: Entity, batch: readonly Row[]): Promise<Row[]> {
     const rows: Row[] = []
+    const warnings: RowWarning[] = []
     for (const row of batch) {
       const isLuaPlugin = entity.name === 'plugins' && this.#options.luaPlugins.has(row.name)
       const result = await convertRow(this.#options.model, entity, row, this.#snapshot, isLuaPlugin)
       if ('fault' in result) this.#report('error', `${labelOf(entity, row)}: ${result.fault}`)
       else {
-        const warnings = [...result.warnings, ...this.#options.runtimeWarnings.add(entity, result.stored)]
-        for (const warning of warnings) this.#report('warn', `${labelOf(entity, row)}: ${warning}`)
+        const texts = [...result.warnings, ...this.#options.runtimeWarnings.add(entity, result.stored)]
+        for (const text of texts) warnings.push({ entity, row: result.stored, text })
         this.#imported.add(entity, result.stored)
         rows.push(result.stored)
       }
     }
+    this.#reportRows(warnings)
     return rows
   }
 
-  #report(severity: Finding['severity'], text: string): void {
+  /** Rows with the same warning share a line. */
+  #reportRows(warnings: readonly RowWarning[]): void {
+    for (const [text, group] of Map.groupBy(warnings, ({ text }) => text)) {
+      const labels = group.map(({ entity, row }) =>
+        `${labelOf(entity, row)} ${this.#options.runtimeWarnings.describeScope(entity, row)}`.trimEnd(),
+      )
+      while (labels.length > 0) this.#report('warn', `${labels.splice(0, namesPerLine).join(', ')}: ${text}`)
+    }
+  }
+
+  #report(severity: Finding['severity'], text: string, details?: Pick<Finding, 'difference'>): void {
     if (severity === 'error') this.#errors++
-    else this.#warnings++
-    this.#options.onFinding({ severity, text })
+    if (severity === 'warn') this.#warnings++
+    this.#options.onFinding({ severity, text, ...details })
   }
 }

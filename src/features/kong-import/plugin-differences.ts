@@ -2,41 +2,53 @@
 // details, and test/unit/features/kong-differences.test.ts ties each of its entries to a warning.
 import { isObject, type Json, type JsonObject, memberAt, stringsIn } from '../../base/json.ts'
 
-/** A difference is a constant string, so that entities can share its warning. Other values are skipped. */
+/**
+ * A difference has a constant text, so that entities can share its line. A plain string is a note, and
+ * `act` marks a difference that needs action. Falsy values are skipped.
+ */
 export type Differences = readonly (Json | undefined)[]
 
-const bodyLimit = 'a body larger than proxy.held_body_max is rejected'
-const promptPluginDifference = `form data is rejected, and ${bodyLimit}, regardless of max_request_body_size`
+/** Marks a difference that can break a typical setup unless the operator acts before the move. */
+export function act(text: string): JsonObject {
+  return { act: text }
+}
+
+const bodyLimit = act(
+  'a body larger than proxy.held_body_max is rejected; raise it if you expect such bodies',
+)
+const promptDifferences = [bodyLimit, 'form data is rejected, and max_request_body_size is ignored']
 const aiTransformerDifference =
   'an empty body is skipped, a truncated response fails, and patterns and log records differ'
 const validatorDifference = 'format is not checked, and ambiguous or very complex JSON is rejected'
-const serverlessDifference =
-  'the call waits for all plugins, timeout applies to the whole call, forwarding headers are the ' +
-  `gateway's, and ${bodyLimit}`
+const serverlessDifferences = [
+  bodyLimit,
+  'the call waits for all plugins, timeout applies to the whole call, and Troop sets the forwarding headers',
+]
 const grpcDifference =
   'JSON encodes bytes as base64 and large numbers as strings, and errors in trailers reach the client'
-const samplingDifference = 'sample_rate drops metrics, whereas Kong only marks them'
+const samplingDifference = act('sample_rate drops metrics, whereas Kong only marks them')
 
-export const luaCodeDifference =
-  "its code runs without nginx, so parts of the PDK and of Lua's libraries differ"
+export const luaCodeDifference = act(
+  "its code runs without nginx, so parts of the PDK and of Lua's libraries differ",
+)
 
 const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = {
   acme: () => ['certificates are ordered immediately, with a new account, and stored in Postgres'],
   'ai-prompt-decorator': ({ llm_format }) => [
-    promptPluginDifference,
+    ...promptDifferences,
     /gemini|bedrock/.test(String(llm_format)) && "the body keeps its llm_format instead of OpenAI's",
   ],
   'ai-prompt-guard': () => [
-    promptPluginDifference,
+    ...promptDifferences,
     'patterns run in RE2 on more fields, and unreadable prompts are rejected',
   ],
-  'ai-prompt-template': () => [promptPluginDifference],
+  'ai-prompt-template': () => promptDifferences,
   'ai-proxy': ({ auth, model, logging }) => [
-    promptPluginDifference,
+    ...promptDifferences,
     'only some headers and query parameters are forwarded, and errors and response headers differ',
     (memberAt(auth, ['allow_override']) ||
       !(memberAt(auth, ['header_name']) || memberAt(auth, ['param_name']))) &&
-      "the client's key is withheld if an authentication plugin or custom code could have used it",
+      act("the client's key is withheld if an authentication plugin or custom code could have used it"),
     memberAt(model, ['options', 'max_tokens']) && "max_tokens no longer raises a request's lower limit",
     memberAt(model, ['options', 'top_k']) &&
       memberAt(model, ['provider']) !== 'llama2' &&
@@ -56,11 +68,14 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
     "the service is called with its own settings, not the plugin's",
     'the model does not see the fields that response-transformer removes or replaces',
   ],
-  'aws-lambda': () => [serverlessDifference, 'events, error statuses and credential lookup differ slightly'],
-  'azure-functions': () => [serverlessDifference],
+  'aws-lambda': () => [
+    ...serverlessDifferences,
+    'events, error statuses and credential lookup differ slightly',
+  ],
+  'azure-functions': () => serverlessDifferences,
   'basic-auth': () => ['an Authorization header with other text before Basic is rejected'],
   cors: ({ origins, headers }) => [
-    hasMatch(origins, /\*\.|:\*/) && '*. and :* in origins are wildcards, not regular expressions',
+    hasMatch(origins, /\*\.|:\*/) && act('*. and :* in origins are wildcards, not regular expressions'),
     hasMatch(headers, /^\*$/) && '* in headers also covers Authorization and requests with credentials',
   ],
   datadog: ({ metrics }) => ['the service tag keeps its dots', isSampled(metrics) && samplingDifference],
@@ -83,19 +98,20 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
     'codes and refresh tokens are checked more strictly, errors differ, and expired tokens are deleted sooner',
     anonymous && !global_credentials && 'a global token passes as the anonymous consumer',
   ],
-  'openid-connect': () => [
-    "the issuer's certificate is verified by default, and only four auth_methods work",
+  'openid-connect': () => ['only four auth_methods work, and sessions are stored in Postgres'],
+  opentelemetry: ({ sampling_rate }) => [
+    sampling_rate === null && act('all requests are sampled by default; set sampling_rate to sample fewer'),
+    'spans, retries and TLS checks differ',
   ],
-  opentelemetry: () => ['all requests are sampled by default, and spans, retries and TLS checks differ'],
   'post-function': () => [luaCodeDifference],
   'pre-function': () => [luaCodeDifference],
   prometheus: () => ['a node keeps at most 10,000 series, and kong_nginx_timers is missing'],
   'proxy-cache': () => [
     'cache hits wait for all plugins, fewer responses are shared, and writes evict their path',
   ],
-  'rate-limiting': ({ policy, month, year }) => [
-    policy !== 'local' &&
-      'rejected requests and bursts are counted differently, and limits are enforced during an outage',
+  'rate-limiting': ({ policy, fault_tolerant, month, year }) => [
+    policy !== 'local' && 'rejected requests and bursts are counted differently',
+    policy !== 'local' && fault_tolerant && 'limits are still enforced during a Postgres or Redis outage',
     (month ?? year) && 'RateLimit-Reset follows the calendar',
   ],
   'request-size-limiting': () => ['an oversized request with Expect gets 413 instead of 417'],
@@ -108,15 +124,13 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
   'request-validator': () => [validatorDifference],
   'response-ratelimiting': () => ['negative usage is ignored, and the service gets X-RateLimit-Remaining-*'],
   'response-transformer': (config) => transformerDifferences(config, 'json'),
-  session: () => [
-    'users must log in again, sessions end with their credential, and no default secret is shared',
-  ],
+  session: () => [act('users must log in again'), 'a session ends when its credential is deleted or expires'],
   'standard-webhooks': () => ['a timestamp far in the future is rejected'],
   statsd: ({ metrics }) => [
     'packets have several lines and no shdict_usage',
     isSampled(metrics) && samplingDifference,
   ],
-  syslog: () => ['the logger program must be installed'],
+  syslog: () => [act('the logger program must be installed')],
   zipkin: () => ["an attempt's span lasts longer, default_format always applies, and TLS checks differ"],
 }
 
@@ -139,13 +153,19 @@ function transformerDifferences(config: JsonObject, body: 'body' | 'json'): Diff
   const isRepeated = (ruleList: string[]) =>
     new Set(ruleList.map((rule) => rule.split(':')[0]?.toLowerCase())).size < ruleList.length
   const isChained = all.some(isRepeated) || hasMatch(config.rename, /./)
-  const edits = body === 'json' ? 'ETag and Last-Modified change' : 'GET and DELETE get no body'
+  const hasBodyRule = (...actions: string[]) => rules(body, actions).length > 0
+  const editsBody = rules(body).length > 0
   return [
-    hasMatch(headers, /^(?:connection|upgrade)(?::|$)/i) && 'rules for Connection and Upgrade have no effect',
+    hasMatch(headers, /^(?:connection|upgrade)(?::|$)/i) &&
+      act('rules for Connection and Upgrade have no effect'),
     hasMatch(all, /^[^:]*:$/) && 'a rule without a value sets an empty string',
     (isChained || hasMatch(headers, /^[^:]*_/)) &&
       'names are matched as written, and rules see the results of earlier ones',
-    rules(body).length > 0 && `false counts as present, append keeps old values, ${edits}, and ${bodyLimit}`,
+    editsBody && bodyLimit,
+    editsBody && body === 'json' && 'ETag and Last-Modified change',
+    hasBodyRule('add', 'append') && body === 'body' && 'GET and DELETE get no body',
+    hasBodyRule('rename', 'replace', 'add', 'append') && 'a JSON field that is false counts as present',
+    hasBodyRule('append') && "append keeps a JSON field's old value",
   ]
 }
 

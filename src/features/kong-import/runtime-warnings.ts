@@ -2,7 +2,7 @@
 // import, since they depend on the node's variables, on the certificates of services, or on the code that a
 // request reaches.
 import type { Clock } from '../../base/clock.ts'
-import type { Row } from '../../base/json.ts'
+import type { Json, Row } from '../../base/json.ts'
 import { describeExpiry } from '../../base/net/certificate.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
 import type { Entity } from '../../model/schema.ts'
@@ -13,7 +13,7 @@ import { checkLuaPlugin } from '../../plugins/lua/lua.ts'
 import { Vaults } from '../../proxy/routing/plans/vaults.ts'
 import type { Config } from '../../settings/config.ts'
 import { type RowCheck, rowChecks } from '../problems/row-checks.ts'
-import { type DifferenceOptions, findDifferences } from './entity-differences.ts'
+import { type Difference, type DifferenceOptions, findDifferences } from './entity-differences.ts'
 
 export interface RuntimeWarningsOptions {
   readonly plugins: readonly ShippedPlugin[]
@@ -22,8 +22,13 @@ export interface RuntimeWarningsOptions {
   readonly clock: Clock
 }
 
-/** Entities share a line, so that they do not push other warnings out of the output at startup. */
-const namesPerLine = 20
+export interface DifferenceLine extends Difference {
+  /** The entities that have the difference, such as `routes (orders, invoices)`. */
+  readonly subject: string
+}
+
+/** Entities with the same warning share a line, up to this many. */
+export const namesPerLine = 20
 
 /**
  * The most entities listed for each difference. The rest is only counted, since there can be millions of
@@ -31,13 +36,18 @@ const namesPerLine = 20
  */
 const namesMax = 1000
 
+/** The fields that limit where a plugin runs. */
+const scopeFields = ['route', 'service', 'consumer_group', 'consumer']
+
 export class RuntimeWarnings {
   readonly #options: RuntimeWarningsOptions
   readonly #checks: ReadonlyMap<string, RowCheck>
   readonly #vaults: Vaults
   readonly #pluginsInUse = new Set<unknown>()
   readonly #differenceOptions: DifferenceOptions
-  readonly #differences = new Map<string, { kind: string; text: string; names: string[]; count: number }>()
+  readonly #differences = new Map<string, Difference & { kind: string; names: string[]; count: number }>()
+  /** The names of routes, services and consumer groups by id. There can be too many consumers to keep. */
+  readonly #scopeNames = new Map<unknown, Json | undefined>()
 
   constructor(options: RuntimeWarningsOptions, files?: VaultFiles) {
     this.#options = options
@@ -47,13 +57,14 @@ export class RuntimeWarnings {
     this.#differenceOptions = { verifiesTls: options.config['proxy.upstream_verify'], customPlugins }
   }
 
-  /** Records a stored row, and returns its warnings. Vaults must come before other rows. */
+  /** Records a stored row, and returns its warnings. Vaults and referenced rows must come first. */
   add(entity: Entity, row: Row): string[] {
+    if (/^(?:routes|services|consumer_groups)$/.test(entity.name)) this.#scopeNames.set(row.id, row.name)
     if (row.enabled === false) return []
     if (entity.name === 'vaults') this.#vaults.insert(row)
     if (entity.name === 'plugins') this.#pluginsInUse.add(row.name)
-    for (const text of findDifferences(entity.name, row, this.#differenceOptions))
-      this.#addDifference(entity, row, text)
+    for (const difference of findDifferences(entity.name, row, this.#differenceOptions))
+      this.#addDifference(entity, row, difference)
     const problems = this.#findProblems(entity, row)
     const placeholders = findPlaceholderSecrets(entity, row)
       .map(({ path }) => path.join('.'))
@@ -72,13 +83,23 @@ export class RuntimeWarnings {
     return (await Promise.all(plugins.map(findLuaWarnings))).flat()
   }
 
-  /** Returns the entities that will behave differently than in Kong. Call it after the last row. */
-  *listDifferences(): Iterable<string> {
-    for (const { kind, text, names, count } of this.#differences.values()) {
+  /** Returns the entities that will behave differently, with notes last. Call it after the last row. */
+  *listDifferences(): Iterable<DifferenceLine> {
+    const { act = [], note = [] } = Object.groupBy(this.#differences.values(), ({ rank }) => rank)
+    for (const { kind, names, count, ...difference } of [...act, ...note]) {
       for (let from = 0; from < names.length; from += namesPerLine)
-        yield `${kind} (${names.slice(from, from + namesPerLine).join(', ')}): ${text}`
-      if (count > names.length) yield `${kind} (${count - names.length} more): ${text}`
+        yield { ...difference, subject: `${kind} (${names.slice(from, from + namesPerLine).join(', ')})` }
+      if (count > names.length) yield { ...difference, subject: `${kind} (${count - names.length} more)` }
     }
+  }
+
+  /** Returns where a plugin runs, such as `on route orders`. Returns '' for all unscoped rows. */
+  describeScope(entity: Entity, row: Row): string {
+    const scopes = scopeFields.flatMap((field) => {
+      const id = entity.name === 'plugins' && row[field]
+      return id ? `${field.replace('_', ' ')} ${this.#scopeNames.get(id) ?? id}` : []
+    })
+    return scopes.length > 0 ? `on ${scopes.join(' and ')}` : ''
   }
 
   /**
@@ -95,11 +116,18 @@ export class RuntimeWarnings {
     })
   }
 
-  #addDifference(entity: Entity, { id, name, instance_name }: Row, text: string): void {
-    const [kind, label] = entity.name === 'plugins' ? [`${name} plugins`, instance_name] : [entity.name, name]
-    const difference = this.#differences.get(kind + text) ?? { kind, text, names: [], count: 0 }
-    this.#differences.set(kind + text, difference)
-    if (difference.count++ < namesMax) difference.names.push(String(label ?? id))
+  #addDifference(entity: Entity, row: Row, difference: Difference): void {
+    const key = entity.name + difference.text
+    const group = this.#differences.get(key) ?? { ...difference, kind: entity.name, names: [], count: 0 }
+    this.#differences.set(key, group)
+    if (group.count++ < namesMax) group.names.push(this.#nameOf(entity, row))
+  }
+
+  #nameOf(entity: Entity, row: Row): string {
+    if (entity.name !== 'plugins') return String(row.name ?? row.target ?? row.id)
+    const name = row.instance_name ? `${row.name} "${row.instance_name}"` : row.name
+    const scope = this.describeScope(entity, row)
+    return scope ? `${name} ${scope}` : `global ${name}`
   }
 }
 

@@ -6,7 +6,11 @@ export interface TablePlan {
   /** Referenced tables come first. */
   readonly imported: readonly { readonly entity: Entity; readonly table: KongTable }[]
   /** Kong's tables that the import skips, with the effect for users. */
-  readonly skipped: readonly { readonly table: KongTable; readonly effect: string }[]
+  readonly skipped: readonly {
+    readonly table: KongTable
+    readonly effect: string
+    readonly isNote: boolean
+  }[]
   /** Tables of entities that Troop lacks. */
   readonly unknown: readonly KongTable[]
 }
@@ -16,11 +20,15 @@ const tableNames: ReadonlyMap<string, string> = new Map([['vaults', 'sm_vaults']
 
 const effects: ReadonlyMap<string, string> = new Map([
   ['sessions', "Troop cannot read Kong's cookies, so users log in again"],
-  ['acme_storage', 'the acme plugin creates its own account'],
   ['rbac_roles', 'Troop has four fixed roles and no custom ones'],
   ['rbac_users', 'their tokens do not work with Troop\'s Admin API, so add them with "troop users add"'],
   ['event_hooks', 'Troop does not call event hooks'],
   ['keyring_meta', "secrets that Kong's keyring has encrypted do not work"],
+])
+
+/** The skipped tables whose loss needs no action. */
+const minorEffects: ReadonlyMap<string, string> = new Map([
+  ['acme_storage', 'the acme plugin creates its own account'],
   ['rl_counters', 'rate-limiting-advanced counts from zero'],
   ['ratelimiting_metrics', 'rate-limiting counts from zero'],
   ['response_ratelimiting_metrics', 'response-ratelimiting counts from zero'],
@@ -40,10 +48,10 @@ const internalTables = [
 
 export function planTables(entities: Iterable<Entity>, tables: readonly KongTable[]): TablePlan {
   const skipped = tables.flatMap((table) => {
-    const effect = effects.get(table.name)
-    return effect ? [{ table, effect }] : []
+    const effect = effects.get(table.name) ?? minorEffects.get(table.name)
+    return effect ? [{ table, effect, isNote: minorEffects.has(table.name) }] : []
   })
-  const candidates = tables.filter(({ name }) => !effects.has(name))
+  const candidates = tables.filter(({ name }) => !effects.has(name) && !minorEffects.has(name))
   const imported = [...entities].flatMap((entity) => {
     const table = candidates.find(({ name }) => name === (tableNames.get(entity.name) ?? entity.name))
     return table ? [{ entity, table }] : []

@@ -11,6 +11,8 @@ import { type Transfer, transferKong } from './transfer.ts'
 /** The most findings shown for each severity. A container that restarts in a loop must not flood its log. */
 const findingsShown = 20
 
+const dryRun = '"troop config import-kong --dry-run"'
+
 const nextStepsHint = '"troop config import-kong" repeats the import, and its --dry-run lists all errors'
 
 /**
@@ -25,18 +27,22 @@ export async function autoImport(
 ): Promise<boolean> {
   const { report, services, replaces } = options
   const findings = { warn: [] as string[], error: [] as string[] }
-  const onFinding = ({ severity, text }: Finding) => {
-    const kept = findings[severity]
-    if (kept.length <= findingsShown)
-      kept.push(
-        kept.length < findingsShown ? text : 'and more, which "troop config import-kong --dry-run" lists',
-      )
+  // Each difference that needs action gets one line, so that no number of other warnings can hide it.
+  const differences = new Map<string, string>()
+  let hasOmissions = false
+  const onFinding = ({ severity, text, difference }: Finding) => {
+    if (severity === 'note' || (difference && differences.has(difference))) hasOmissions = true
+    else if (difference) differences.set(difference, text)
+    else if (findings[severity].length < findingsShown) findings[severity].push(text)
+    else if (findings[severity].length === findingsShown)
+      findings[severity].push(`and more, which ${dryRun} lists`)
   }
   try {
     const source = { options: database.options, schema: replaces?.schema ?? undefined }
     const { counts } = (await transferKong(database, { ...options, source, onFinding })).value
     if (replaces) report("Kong's tables have changed since the last import, so this one replaces it")
-    for (const finding of findings.warn) report(`Warning: ${finding}`)
+    for (const finding of [...differences.values(), ...findings.warn]) report(`Warning: ${finding}`)
+    if (hasOmissions) report(`Note: ${dryRun} lists all differences from Kong, including minor ones`)
     services.logger.info("Kong's tables are imported", Object.fromEntries(counts))
     report(
       `Imported from Kong: ${[...counts].map(([name, count]) => `${name} ${count}`).join(', ') || 'no entities'}`,

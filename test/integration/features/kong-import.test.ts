@@ -216,20 +216,20 @@ describe("the import of Kong's tables @slow", () => {
     const plugins = await withLuaPlugin('', 'require("resty.openidc").authenticate()')
     const { transfer, findings } = await gatewayFor(kong)
     await readKong({ ...transfer, plugins })
-    const usual = findings.splice(0)
+    const usual = findings.splice(0).filter((text) => text.startsWith('warn'))
     await kong.query(`update plugins set name = 'own' where name = 'cors';
       update plugins set config = '{"secret": "$HIDDEN"}' where name = 'session';
       update services set protocol = 'https';
       insert into services (id, host, protocol, tls_verify) values (gen_random_uuid(), 'pool', 'https', true);
       update jwt_secrets set secret = '\${HIDDEN}';
       update hmacauth_credentials set secret = '{vault://own/absent}'`)
-    expect(await readKong({ ...transfer, plugins })).to.include({ errors: 0, warnings: usual.length + 6 })
+    expect(await readKong({ ...transfer, plugins })).to.include({ errors: 0, warnings: usual.length + 5 })
     expect(findings.splice(0).join('\n'))
       .to.match(/\(own\).*handler.lua:1: Troop does not support the module resty.openidc/)
       .and.include('services (shop): tls_verify is not set')
-      .and.match(/own plugins .*runs without nginx/)
+      .and.match(/plugins \(.*own on route .*runs without nginx/)
       .and.match(/jwt_secrets .*secret: it is an unfilled placeholder/)
-      .and.include('(session): config.secret: this looks like a placeholder')
+      .and.include('(session) on route others: config.secret: this looks like a placeholder')
       .and.match(/OWN_ABSENT.*will be rejected/)
       .and.not.include('HIDDEN')
 
@@ -276,7 +276,7 @@ describe("the import of Kong's tables @slow", () => {
     const [former] = await kong.query('select id from workspaces')
     const { transfer, findings } = await gatewayFor(kong)
     await readKong(transfer)
-    expect(findings.splice(0).join()).to.include(`warn workspaces: the id changes from ${former?.id}`)
+    expect(findings.splice(0).join()).to.include(`note workspaces: the id changes from ${former?.id}`)
     await kong.query(`update plugins set enabled = false where name <> 'cors'`)
     await readKong(transfer)
     expect(findings.join()).not.to.include('workspaces')
@@ -316,7 +316,10 @@ describe("the import of Kong's tables @slow", () => {
     const clock = new ManualClock()
     clock.advance(Date.UTC(9000, 0))
     expect(await readKong({ ...transfer, services: { ...services, clock } })).to.include({ errors: 0 })
-    for (const table of tables) expect(findings.join()).to.include(`warn ${table}: not imported`)
+    for (const table of tables)
+      expect(findings.join()).to.include(
+        `${table === 'rl_counters' ? 'note' : 'warn'} ${table}: not imported`,
+      )
     expect(findings.filter((text) => /^warn certificates .*expired/.test(text))).to.have.length(1)
     expect(findings.join('\n')).to.match(/^warn ca_certificates .*it has expired/m)
   })
@@ -436,6 +439,21 @@ describe("the import of Kong's tables @slow", () => {
     }
     return { kong, database, own, start }
   }
+
+  it('prints each difference that needs action at the first start, and no notes @slow', async () => {
+    const { kong, database } = await besideKong()
+    await kong.query(`insert into services (id, host, protocol)
+      select gen_random_uuid(), 'a.test', 'https' from generate_series(1, 30)`)
+    const lines: string[] = []
+    const settings = { kong_env: true, kong_import: true, apply: [], ...config } as Partial<Config> as Config
+    await importIfDue(database, settings, { ...options, report: (line) => lines.push(line) })
+    expect(lines.filter((line) => line.includes('tls_verify is not set'))).to.have.length(1)
+    expect(lines.filter((line) => line.includes('https is sent to port 80'))).to.have.length(2)
+    expect(lines.join('\n'))
+      .to.match(/^Warning: plugins \(session on route \S+\): users must log in again$/m)
+      .and.match(/^Note: .*--dry-run" lists all differences/m)
+      .and.not.match(/connection headers|counts from zero/)
+  })
 
   const replaceKey = `update keyauth_credentials set key = key || '+' where key like 'key-0%'`
 

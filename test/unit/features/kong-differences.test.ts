@@ -25,11 +25,15 @@ function newForecast(): RuntimeWarnings {
   return new RuntimeWarnings({ plugins: [], config, clock: systemClock })
 }
 
+function linesOf(forecast: RuntimeWarnings): string[] {
+  return [...forecast.listDifferences()].map(({ rank, subject, text }) => `${rank} ${subject}: ${text}`)
+}
+
 async function findingsOf(kind: string, fields: JsonObject): Promise<string[]> {
   const result = await convertRow(model, entityOf(kind), fields, references, false)
   if ('fault' in result) return [result.fault]
   const forecast = newForecast()
-  return [...result.warnings, ...forecast.add(entityOf(kind), result.stored), ...forecast.listDifferences()]
+  return [...result.warnings, ...forecast.add(entityOf(kind), result.stored), ...linesOf(forecast)]
 }
 
 /** Returns the items of the manual's lists, and the rows of its tables without their heads. */
@@ -74,10 +78,40 @@ describe('the differences from Kong', () => {
       .not.include('certificate')
   })
 
+  it("come first if they need action, share a line, and show a plugin's route or service", () => {
+    const forecast = newForecast()
+    forecast.add(entityOf('services'), { id: 's', name: 'shop' })
+    forecast.add(entityOf('routes'), { id: 'r', name: 'orders' })
+    for (const plugin of [
+      { name: 'file-log' },
+      { name: 'udp-log', instance_name: 'audit', route: 'r', consumer: 'c' },
+      { name: 'session', service: 's' },
+    ])
+      forecast.add(entityOf('plugins'), { id: 'p', config: {}, ...plugin })
+    expect(linesOf(forecast).slice(0, 2)).deep.equal([
+      'act plugins (session on service shop): users must log in again',
+      'note plugins (global file-log, udp-log "audit" on route orders and consumer c): ' +
+        'records omit connection headers such as Connection',
+    ])
+  })
+
+  it('are not reported for features that a plugin does not use', async () => {
+    const endpoint = { traces_endpoint: 'http://a.test/' }
+    for (const [name, config, unused] of [
+      ['response-transformer', { add: { json: ['a:1'] } }, /append/],
+      ['request-transformer', { remove: { body: ['a'] } }, /append|false|GET/],
+      ['opentelemetry', { ...endpoint, sampling_rate: 0.1 }, /sampled/],
+      ['rate-limiting', { minute: 1, policy: 'cluster', fault_tolerant: false }, /outage/],
+    ] as [string, JsonObject, RegExp][])
+      expect((await findingsOf('plugins', { name, config })).join())
+        .include(`(global ${name})`)
+        .not.match(unused)
+  })
+
   it('list a thousand entities each, and count the rest', () => {
     const forecast = newForecast()
     for (let i = 0; i < 5000; i++) forecast.add(entityOf('targets'), { id: `t${i}`, weight: 0 })
-    const lines = [...forecast.listDifferences()]
+    const lines = linesOf(forecast)
     expect(new Set(lines.join().match(/t\d+/g)).size).equal(1000)
     expect(lines).length(51)
     expect(lines.at(-1)).include('targets (4000 more): with weight 0')
