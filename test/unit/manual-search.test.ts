@@ -36,6 +36,13 @@ const questions = {
   'admin api pagination size': 'admin-api.html#pagination',
   'golang plugin': 'go-plugin.html',
   'order in which plugins run': 'plugins.html#plugin-execution-order',
+  'import openapi file': 'missing.html#can-i-import',
+  'swagger import': 'missing.html#can-i-import',
+  'validate request body': 'request-validat',
+  'combine responses': 'missing.html#can-i-combine',
+  'aggregate multiple api responses': 'missing.html#can-i-combine',
+  'timeout per route': 'troubleshooting.html#set-a-timeout-per-route',
+  'api versioning': 'paths.html#api-versioning',
   'circuit breaker': 'overload.html#retry-budgets',
 }
 
