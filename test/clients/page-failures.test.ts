@@ -324,6 +324,22 @@ describe('Admin UI while requests fail', () => {
     }
   })
 
+  it('keeps the navigation in a menu on a phone, which closes after a choice @slow', async () => {
+    const page = await cluster.open('/')
+    await page.setViewportSize({ width: 390, height: 800 })
+    await page.locator('.nodes tbody tr').first().waitFor()
+    const bar = page.getByRole('banner')
+    expect((await bar.boundingBox())?.height).to.be.below(110)
+    for (const view of ['History', 'Vaults']) {
+      await button(bar, 'Menu').click()
+      await link(bar, view).click()
+      await link(bar, view).waitFor({ state: 'hidden' })
+      expect(page.url()).to.include(view.toLowerCase())
+    }
+    await button(bar, 'Menu').click()
+    await inspect(page, 'menu')
+  })
+
   it('leaves room for the problem of a route beside long names', async () => {
     await cluster.ask('POST /services/shop/routes', { name: 'broken', paths: ['/broken'], hosts: ['b.test'] })
     await cluster.group.database.query(`update gateway_routes set paths = '["~/("]' where name = 'broken'`)

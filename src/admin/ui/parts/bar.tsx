@@ -1,5 +1,5 @@
 // The bar above all views, and the notices about an unreachable node or database.
-import { useRef, useState } from 'preact/hooks'
+import { useEffect, useRef, useState } from 'preact/hooks'
 import { rightOf, roleNames, roles } from '../../../reports/users.ts'
 import { kindOfPath, listedKinds, pluralOf } from '../kinds.ts'
 import { authError, copyPosition } from '../state/admin-client.ts'
@@ -38,12 +38,25 @@ export function Bar() {
   const current = shownAs.get(first) ?? first
   const views = canManageUsers.value && !authError.value ? [...barViews, 'users'] : barViews
   const hasNoRole = !canRead.value && !authError.value
+  // Only a phone has the menu button. Wider screens always show the links.
+  const [isMenuOpen, setMenuOpen] = useState(false)
+  useEffect(() => setMenuOpen(false), [currentLocation.value.path])
   return (
     <header class="bar">
       <div>
         <a class="name" href={href('/')}>
           Troop
         </a>
+        {!hasNoRole && (
+          <button
+            type="button"
+            class="menu"
+            aria-expanded={isMenuOpen}
+            onClick={() => setMenuOpen(!isMenuOpen)}
+          >
+            Menu
+          </button>
+        )}
         <nav aria-label="Views" hidden={hasNoRole}>
           <ul>
             {views.map((view) => (
