@@ -12,7 +12,10 @@ interface Violation {
 const addressFailures: Readonly<Record<string, readonly [deed: string, advice: string]>> = {
   refused: ['refused the connection', 'Nothing is listening on that port, or the host is unreachable.'],
   unresolved: ['was not found in DNS', 'The name has no address, or the name server is not responding.'],
-  tls: ['failed the TLS handshake', 'Its certificate is not trusted, or that port does not use TLS.'],
+  tls: [
+    'failed the TLS handshake',
+    'Its certificate is not trusted, it requires a client certificate, or that port does not use TLS.',
+  ],
   broken: [
     'closed the connection',
     'The response was incomplete. The service may have crashed or restarted.',
