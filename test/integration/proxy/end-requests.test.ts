@@ -118,7 +118,7 @@ describe('ending open requests', () => {
   })
 
   for (const lane of ['fast', 'ordinary'] as const) {
-    it(`does not wait for clients that read nothing, in the ${lane} lane @slow`, async () => {
+    it(`does not wait for clients that read nothing, in the ${lane} parser path @slow`, async () => {
       await start(route, { lane })
       const clients = [await connect(gateway.port), await connectTls(gateway.tlsPort)]
       for (const client of clients) await begin(client, '/large', 'a')
@@ -126,7 +126,7 @@ describe('ending open requests', () => {
       await Promise.all(clients.map((client) => closeOf(client.resume())))
     })
 
-    it(`resets a connection whose graceful close waits behind unsent data, in the ${lane} lane @slow`, async () => {
+    it(`resets a connection whose graceful close waits behind unsent data, in the ${lane} parser path @slow`, async () => {
       await start(route, { lane })
       subject.addPlugin('bulk')
       for (const client of [await connect(gateway.port), await connectTls(gateway.tlsPort)]) {
@@ -143,7 +143,7 @@ describe('ending open requests', () => {
       }
     })
 
-    it(`starts no pipelined request behind an ended one, in the ${lane} lane`, async () => {
+    it(`starts no pipelined request behind an ended one, in the ${lane} parser path`, async () => {
       await start(route, { lane })
       const client = await connect(gateway.port)
       client.on('error', () => {}).write('GET / HTTP/1.1\r\nHost: test\r\napikey: a\r\n\r\n'.repeat(3))
@@ -155,7 +155,7 @@ describe('ending open requests', () => {
       expect(open).to.have.length(1)
     })
 
-    it(`responds with 503 to a request whose response has not begun, in the ${lane} lane`, async () => {
+    it(`responds with 503 to a request whose response has not begun, in the ${lane} parser path`, async () => {
       await start(route, { lane })
       const answer = askAs('a')
       await eventually(() => expect(open.length).to.equal(1))

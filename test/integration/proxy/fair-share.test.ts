@@ -294,7 +294,7 @@ describe('a worker at its connection limit', () => {
 
   describe('frees a connection slot', () => {
     for (const lane of parserPaths) {
-      it(`by closing the longest idle connection, ${lane} lane`, async () => {
+      it(`by closing the longest idle connection, ${lane} parser path`, async () => {
         await start(2, { lane })
         const [recent, longest] = [await open(), await open()] as [Socket, Socket]
         await askOn(longest)
@@ -309,7 +309,7 @@ describe('a worker at its connection limit', () => {
         expect(count('evicted')).to.equal(1)
       })
 
-      it(`by closing a shed upload that lingers, ${lane} lane`, async () => {
+      it(`by closing a shed upload that lingers, ${lane} parser path`, async () => {
         await start(4, { lane })
         await fill(6, upload)
         await eventually(() => expect(count('open')).to.equal(4))

@@ -94,7 +94,7 @@ describe('a worker that delays its socket writes while it accepts connections', 
   }
 
   for (const lane of ['fast', 'ordinary'] as const)
-    it(`ends a request whose client has the whole response, in the ${lane} lane`, async () => {
+    it(`ends a request whose client has the whole response, in the ${lane} parser path`, async () => {
       await using releases = new AsyncDisposableStack()
       const service = net.createServer()
       const { gateway, client } = await start(service, 'http', lane, releases)

@@ -54,7 +54,7 @@ export function forEachProtocolAndModel(
 
 export function http1(parserPath: ParserPath): ProtocolVariant {
   return {
-    title: `${parserPath} lane`,
+    title: `${parserPath} parser path`,
     lane: parserPath,
     isHttp2: false,
     inbound: ({ inbound }) => inbound,
