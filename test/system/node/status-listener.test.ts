@@ -51,7 +51,9 @@ describe('status_listen', () => {
     expect((await ask('/ready')).body)
       .to.contain('waits for Postgres')
       .and.not.contain(database.user)
-    expect(JSON.parse(await troopOn(node, 'status', '--json')).status).to.not.have.property('sponsor')
+    expect(await troopOn(node, 'status', '--json'))
+      .to.contain('"waiting"')
+      .and.not.contain('"sponsor"')
 
     wire.onRequest = () => {}
     await started
