@@ -127,7 +127,8 @@ forEachProtocol('stalled transfers', (way) => {
       memory.enter(level)
       sweep(sweeps - 2)
       expect(count('bodiesRefused')).equal(0)
-      sweep(4)
+      // The client's kernel may acknowledge the last bytes late, which counts as progress.
+      for (let i = 0; i <= sweeps && count('bodiesRefused') === 0; i++) sweep(1)
       expect(count('bodiesRefused')).equal(1)
       for (const response of responses) response.end()
       expect((await idle.body.toArray()).join('')).equal('first')
