@@ -7,7 +7,7 @@ export const situations: readonly string[] = [
   ...faultKinds.map((kind) => `fault: ${kind}`),
   ...['start', 'other-history', 'pruned', 'too-big'].map((reason) => `load: ${reason}`),
   ...['write', 'push', 'notify', 'pull', 'peer'].map((path) => `came by: ${path}`),
-  'fill: refused by its floor',
+  'fill: below its minimum position',
   'entry: evicted',
   'copy: read by a worker',
   'member: accused',

@@ -486,7 +486,7 @@ export class World {
     this.marks.note('member: refuted', membership?.refutations ?? 0)
     for (const [why, times] of Object.entries(renewals)) this.marks.note(`renewed: ${why}`, times)
     const { refusedByFloor, evictions } = agent.catalog.counters
-    this.marks.note('fill: refused by its floor', refusedByFloor)
+    this.marks.note('fill: below its minimum position', refusedByFloor)
     this.marks.note('entry: evicted', evictions)
   }
 
