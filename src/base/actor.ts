@@ -1,4 +1,4 @@
-// The author of a write. A user's write commits only if that user still has the same roles at commit time.
+// The author of a write. A user's write commits only if that user has not lost any role by commit time.
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 /** The name is recorded as the author of the logged events. */

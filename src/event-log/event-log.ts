@@ -1,6 +1,6 @@
-// The interface to the event log, the ordered record of all configuration changes. A stamp is a position in
-// the log together with the digest at that position. postgres-event-log.ts implements it; test/simulation has
-// a simulated log.
+// The interface to the event log, the ordered record of all configuration changes. postgres-event-log.ts
+// implements it; test/simulation has a simulated log. A stamp is a position in the log together with the
+// digest at that position.
 //
 // Triggers in Postgres write the log. They call `append_event`, which also sends the NOTIFY. Its current
 // form is in migrations/datastore/0003_history.ts. Statements that change many rows append their events

@@ -33,7 +33,10 @@ export interface PluginTraits extends EditionDefaults {
   readonly dependsOnTraffic?: boolean
   /** Returns the number of requests that a limit lets one caller make within `seconds`. */
   readonly allowance?: (config: JsonObject, seconds: number) => number
-  /** The kind of substitute for the upstream that its `access` phase sets. Dry runs skip that phase. */
+  /**
+   * The kind of substitute for the upstream that its `access` phase sets (plugins/api/substitute.ts). Dry
+   * runs skip that phase.
+   */
   readonly standIn?: 'function' | 'providers'
   /** True if its edits of a request are random. A shadow run compares its settings instead. */
   readonly usesChance?: boolean

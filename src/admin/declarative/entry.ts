@@ -9,7 +9,7 @@ import type { Member } from './yaml/source-locations.ts'
 export interface Entry {
   readonly entity: Entity
   /**
-   * The fields as they were read, until `Completion` replaces them with all fields except references.
+   * The fields as they were read, until `EntryValidator` replaces them with all fields except references.
    * Generated values, such as ids, are absent unless the file gives them.
    */
   fields: JsonObject

@@ -52,7 +52,7 @@ export async function findWriteWarnings(
     })
     return findEntityWarnings(rows, model)
   }
-  // Disabled services can only remove warnings, so they are read only if there are any.
+  // Disabled services can only remove warnings, so they are not read unless there is a warning.
   if (check().length === 0) return []
   if (await related.isSmallEnoughToScan('services')) await related.read('services', { enabled: false })
   return check().map(({ path, message, hint }) => ({ path, message: `${message}; ${hint}` }))

@@ -9,8 +9,8 @@ export class RecordDraft {
 
 export abstract class LazyPart {
   /**
-   * Returns a new object, which plugins may change. If `wanted` is given, the object may contain only that
-   * member.
+   * Returns a new object, which plugins may change. If `wanted` is given, all other members may be
+   * missing.
    */
   abstract toObject(wanted?: string): JsonObject
   /** Returns the JSON of that object. */

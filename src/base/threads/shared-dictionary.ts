@@ -47,8 +47,8 @@ const field = {
 const abandonedAfterMs = 5000
 
 /**
- * After a safe write (`updateSafely`) finds no space, further safe writes fail immediately for this long,
- * because searching for space reads all records.
+ * After a safe write (`updateSafely`) finds no space, this thread's safe writes to that group do not search
+ * for space again for this long, because a search reads all records.
  */
 const fullRetryDelayMs = 1000
 

@@ -148,8 +148,8 @@ export abstract class ApplyingCommand extends TroopCommand {
   }
 
   /**
-   * @param finish  prints the outcome of the apply: immediately for text output, or together with the watch's
-   *   outcome as one JSON value
+   * @param printOutcome  prints the outcome of the apply: immediately for text output, or together with the
+   *   watch's outcome as one JSON value
    */
   async #follow(
     watch: ChangeWatch,

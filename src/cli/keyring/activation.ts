@@ -1,6 +1,6 @@
 // Requests the activation of a keyring key, and waits for it to finish. The node continues even if the
-// response is lost, and `fetch` waits only five minutes for one. In that case the outcome is read from `GET
-// /keyring`.
+// response is lost, and `fetch` waits only five minutes for one. In that case the outcome is read from
+// `GET /keyring`.
 import { systemClock as clock } from '../../base/clock.ts'
 import { describeError, TroopError } from '../../base/errors.ts'
 import type { ActivationResponse, KeyringReport } from '../../reports/keyring.ts'

@@ -234,7 +234,7 @@ export class MembershipState {
 
   /**
    * Compares the members with the registered nodes: adds unknown nodes and new generations, and removes
-   * members that left, or that failed and expired. Not called if `cluster.auto_join` is off.
+   * members that left, or that failed and expired. Not called if `cluster.auto-join` is off.
    *
    * @param rows  all registered nodes
    * @param asOf  the rows contain every change up to this position; a later member may be missing

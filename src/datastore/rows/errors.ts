@@ -32,8 +32,8 @@ export class DoesNotExist extends TroopError {
 }
 
 /**
- * A write was rejected because some registered nodes are too old to serve a row. The message is about the
- * first such row.
+ * A write was rejected because it adds the first row of a kind that some registered nodes are too old to
+ * serve (migrations/gateway/0002_required_versions.ts).
  */
 export class NodesTooOld extends TroopError {
   constructor({ message, hint }: { readonly message: string; readonly hint: string }, cause: unknown) {

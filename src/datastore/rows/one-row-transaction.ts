@@ -1,7 +1,7 @@
 // A lock-free substitute for a transaction, for a write of a single row. The call that writes the row also
 // commits it, together with other writes (shared-commits.ts), if the row is still as it was read. Anything
-// else throws `RunAlone`, and the write is retried in a real transaction. So does a write to a table outside
-// the event log, which needs no lock on the log.
+// else throws `RunAlone`, and the write is retried in a real transaction. A write to a table outside the
+// event log always runs alone, since it needs no lock on the log.
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'

@@ -55,8 +55,8 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   return serviceOf(new GatewayConfiguration({ ...options, abilities, scanCopy, spoolDir, beforeWrite }))
 }
 
-// If the memory budget does not stop this job in time, the kernel would otherwise kill the larger process,
-// which is the node.
+// If the memory budget does not stop this job in time, the kernel must kill the job. By default it would kill
+// the larger process, which is the node.
 offerToOomKiller()
 
 // No forced collection below this size: half of the heap, but at most the size of a large plan, which has

@@ -1,5 +1,5 @@
-// Warns that there has been no disk space for request bodies, since clients and services may not notice the
-// effect.
+// Warns that there has been no disk space for request or response bodies, since clients and services may not
+// notice the effect.
 import type { DiskLack } from '../../proxy/http/body-disk.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 

@@ -52,7 +52,8 @@ const entryLayout = { key: 0, expires: 2, windows: 4, counts: 4 + periods.length
 
 /**
  * The layout of an entry for one window size, after `expires`. `number` is the index of the window, and
- * `marks` has the counts of its parts (buckets). Evictions read `sum` instead of the count of the year.
+ * `marks` has the cumulative count at the end of each part (base/window-count.ts). Evictions read `sum`
+ * instead of the count of the year.
  */
 const windowLayout = {
   number: 3,

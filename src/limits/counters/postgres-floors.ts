@@ -1,5 +1,5 @@
 // Restores rate limit counters that Postgres has lost from the counts that a node has seen, which are a lower
-// bound (`floor` in a request; see `Floor`). It is idempotent. The rows are those of
+// bound (`floor` in a request; see `LowerBound`). It is idempotent. The rows are those of
 // migrations/gateway/0030_dated_counts.ts, and are locked in the same order.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import { type Period, periods, windowEndsAt, windowStartsAt } from '../../base/calendar.ts'
@@ -21,7 +21,7 @@ const mergePeriods = sql`(windows, used) = (
 
 /**
  * `used` has the number of the window, its count, the previous count, the current part of the window, and the
- * counts of its parts (buckets).
+ * cumulative count at the end of each part (base/window-count.ts).
  */
 const mergeSize = sql`used = case excluded.used[1] - held.used[1]
   when 0 then array(select greatest(one, other) from unnest(held.used, excluded.used) as pair (one, other))

@@ -77,7 +77,7 @@ function outranks(reach: Reach, other: Reach): boolean {
   )
 }
 
-/** Whether each condition of a rival from `ReachIndex.around` is implied by a condition of the pair. */
+/** Whether each condition of a rival from `ReachIndex.overlapping` is implied by a condition of the pair. */
 function covers({ route, host, path }: Reach, pair: readonly Reach[]): boolean {
   const follows = (field: (typeof otherConditions)[number] | 'hosts') =>
     Object.keys(route[field] ?? {}).length === 0 ||

@@ -46,7 +46,7 @@ export interface TableField {
   /** Masks the secret parts of a value in events. */
   readonly redact?: (value: Json) => Json
   /**
-   * Transforms a string before it is stored, usually by its hash, off this thread. Only for attributes of
+   * Replaces a string before it is stored, usually with its hash, off this thread. Only for attributes of
    * entities, not of tables within them. The stored value itself is kept, so sending back a row changes
    * nothing.
    */
