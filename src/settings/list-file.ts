@@ -7,7 +7,7 @@ export interface ListLine {
   readonly text: string
 }
 
-/** Returns the lines that are not empty or only a comment. A `#` inside a word does not start a comment. */
+/** Returns the lines that have more than a comment. A `#` inside a word does not start a comment. */
 export function parseListFile(bytes: Buffer): ListLine[] {
   // Tokens and keys are ASCII, so a comment in a legacy encoding must not make the file invalid.
   const content = decodeText(bytes) ?? bytes.toString('utf8')

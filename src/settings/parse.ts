@@ -118,7 +118,8 @@ function isEmptyValue(node: unknown): boolean {
 }
 
 /**
- * Only commas count as empty too, since that is what a template leaves of a list whose variables are not set.
+ * A value that has only commas counts as empty too, since that is what a template leaves of a list whose
+ * variables are not set.
  */
 function isEmptyText(text: string): boolean {
   return splitList(text).length === 0

@@ -70,7 +70,7 @@ export async function startBench(options: BenchOptions = {}): Promise<Bench> {
 }
 
 export class Bench {
-  /** Echoes requests as JSON and records them; set `response` to replace the echo. */
+  /** Echoes requests as JSON and records them; set `answer` to replace the echo. */
   readonly upstream = new Upstream()
   /** The clock that plugins see. */
   readonly clock = new BenchClock()

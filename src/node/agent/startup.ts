@@ -232,7 +232,7 @@ export class Startup {
     pull.markUnreachable(error)
     events.onReload(stamp)
     const caughtUp = this.#followControlPlane(follower.resume(stamp))
-    // `resume` may throw before this is awaited.
+    // `cluster.registration.resume` may throw before this is awaited.
     caughtUp.catch(() => undefined)
     const bound = await cluster.registration.resume(
       resources,

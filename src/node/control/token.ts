@@ -1,6 +1,6 @@
 // The file with the address and token of a node's control port. Read access to it permits all commands.
 // It also holds the id of the node's local copy, in which case the file remains after the node stops: see
-// `Seal` in catalog/local-copy/receipt-file.ts.
+// `CopyIdStore` in catalog/local-copy/receipt-file.ts.
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { z } from 'zod'

@@ -20,7 +20,7 @@ import type { NodeStatus } from '../control/control.ts'
 
 /** The node calls each hook on all features, in the order of their list. */
 export interface FeaturePart {
-  /** Handlers for queries from other nodes; see `Question`. Queries can arrive before `start`. */
+  /** Handlers for queries from other nodes; see `QueryDefinition`. Queries can arrive before `start`. */
   readonly answers?: QueryHandlers
   /** Returns routes of Kong 3's Admin API. Each reload calls it again; a data plane never does. */
   routes?(admin: RouteContext): readonly AdminOperation[]

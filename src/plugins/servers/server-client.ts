@@ -35,7 +35,7 @@ export class ServerClient {
     this.#generation = new ServerGeneration(undefined, server, clock)
   }
 
-  /** @throws {ServerFailed}, and the errors of `reply` */
+  /** @throws {ServerFailed}, and the errors of `handleCall` */
   async run(instance: Instance, phase: string, handleCall: CallHandler): Promise<void> {
     let { generation, link } = await this.#acquire()
     try {

@@ -61,7 +61,8 @@ export interface TlsOptions {
    */
   readonly ticketKeys?: Buffer
   /**
-   * Reading the ClientHello beforehand, if needed, has a separate timeout of the same length. Default 60,000.
+   * The timeout for the handshake. Reading the ClientHello beforehand, if needed, has a separate timeout of
+   * the same length. Default 60,000.
    */
   readonly handshakeTimeoutMs?: number
   /** Offers HTTP/2 to clients. Default true. */

@@ -10,7 +10,8 @@ const retriesMin = 10
 
 /**
  * The cap on the "lead": how far successful retries outnumber failed ones. While the lead is positive,
- * retries may exceed the budget. The cap ends that soon after the last healthy server has failed.
+ * retries may exceed the budget. With the cap, they stop doing so soon after the last healthy server has
+ * failed.
  */
 const leadMax = 6
 

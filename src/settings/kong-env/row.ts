@@ -46,7 +46,7 @@ export type Translate = (text: string, context: TranslationContext) => VariableE
 export interface VariableRow {
   /**
    * `setting`: translated to Troop settings. `unneeded`: has no effect. `difference`: ignored with a warning.
-   * `fatalVariable`: a protection that Troop lacks, so it prevents startup.
+   * `guard`: a protection that Troop lacks, so it prevents startup.
    */
   readonly kind: 'setting' | 'unneeded' | 'difference' | 'guard'
   /**

@@ -17,7 +17,7 @@ export type CountInRedis = (
 ) => Promise<CountResult>
 
 /**
- * Lua code at the start of every script. It decodes the arguments into the table `args`, and defines `call`,
+ * Lua code at the start of every script. It decodes the arguments into the table `ask`, and defines `call`,
  * a wrapper for `redis.pcall`. Redis does not roll back a script that fails, so the error of `call` states
  * whether anything was written. Numbers are formatted here, since Redis 7.2.0 to 7.2.4 would pass 100000000
  * as 1e+8, which INCRBY rejects (https://github.com/redis/redis/pull/13115).

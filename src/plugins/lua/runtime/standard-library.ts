@@ -6,7 +6,7 @@ import { osLibrary } from './os-library.ts'
 const words = (text: string) => text.trim().split(/\s+/)
 
 /**
- * Lua source of the helper `truncateSource`, which truncates a value to an integer. LuaJIT truncates an
+ * Lua source of the helper `whole`, which truncates a value to an integer. LuaJIT truncates an
  * argument that must be an integer, where Lua 5.4 raises an error.
  */
 const truncateSource = `

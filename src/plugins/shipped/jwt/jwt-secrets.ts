@@ -20,8 +20,8 @@ const algorithms = [
 ] as const
 
 /**
- * The algorithms that require a public key. Kong accepts ES256 and similar credentials without a key, and
- * then rejects all their tokens.
+ * The algorithms whose credentials are invalid without a public key. ES256 and similar ones need a key too,
+ * but Kong accepts such credentials without one, and then rejects all their tokens.
  */
 const algorithmsRequiringKey = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'EdDSA']
 

@@ -157,7 +157,7 @@ function takeWithBody(
 }
 
 /**
- * A header with another spelling (`_` for `-`) is tried last: if a key has the exact name, that header may be
+ * A header with another spelling (`-` for `_`) is tried last: if a key has the exact name, that header may be
  * meant for the service.
  */
 function takeInAnySpelling(

@@ -39,9 +39,9 @@ interface DeclaredParameter extends ParameterDefinition {
 }
 
 /**
- * OpenAPI ignores header parameters with the first three names:
- * https://spec.openapis.org/oas/v3.1.1#fixed-fields-9 The others are hop-by-hop headers, so plugins never see
- * them.
+ * OpenAPI ignores header parameters with the first three names
+ * (https://spec.openapis.org/oas/v3.1.1#fixed-fields-9). The others are hop-by-hop headers, so plugins never
+ * see them.
  */
 const reservedHeaders = ['accept', 'content-type', 'authorization', ...connectionHeaders]
 

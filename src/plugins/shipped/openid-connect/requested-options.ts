@@ -1,6 +1,6 @@
 // Routes with the same client share their sessions, but can request different scopes, audiences and
 // parameters from the issuer. A session records the options that its sign-in requested (stored as
-// `required`), so that a route that needs more can start another sign-in. The options grant nothing: only
+// `wishes`), so that a route that needs more can start another sign-in. The options grant nothing: only
 // claims do.
 import { hash } from 'node:crypto'
 import { memoize } from '../../../base/memoize.ts'
