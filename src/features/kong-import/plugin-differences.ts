@@ -19,7 +19,7 @@ const bodyLimit = act(
 const promptDifferences = [bodyLimit, 'form data is rejected, and max_request_body_size is ignored']
 const aiTransformerDifference =
   'an empty body is skipped, a truncated response fails, and patterns and log records differ'
-const validatorDifference = 'format is not checked, and ambiguous or very complex JSON is rejected'
+const newLogin = act('users must log in again')
 const serverlessDifferences = [
   bodyLimit,
   'the call waits for all plugins, timeout applies to the whole call, and Troop sets the forwarding headers',
@@ -76,7 +76,7 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
   'basic-auth': () => ['an Authorization header with other text before Basic is rejected'],
   cors: ({ origins, headers }) => [
     hasMatch(origins, /\*\.|:\*/) && act('*. and :* in origins are wildcards, not regular expressions'),
-    hasMatch(headers, /^\*$/) && '* in headers also covers Authorization and requests with credentials',
+    hasMatch(headers, /^\*$/) && act('* in headers also covers Authorization and requests with credentials'),
   ],
   datadog: ({ metrics }) => ['the service tag keeps its dots', isSampled(metrics) && samplingDifference],
   'grpc-gateway': () => [grpcDifference, 'path values take precedence over body values'],
@@ -93,12 +93,16 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
   'mtls-auth': () => [
     "a route's hosts also trigger the certificate request, and X-Client-Cert-* is always sent",
   ],
-  'oas-validation': () => [validatorDifference, 'only the first error is reported'],
+  'oas-validation': (config) => [...validatorDifferences(config), 'only the first error is reported'],
   oauth2: ({ anonymous, global_credentials }) => [
     'codes and refresh tokens are checked more strictly, errors differ, and expired tokens are deleted sooner',
     anonymous && !global_credentials && 'a global token passes as the anonymous consumer',
   ],
-  'openid-connect': () => ['only four auth_methods work, and sessions are stored in Postgres'],
+  oidc: ({ bearer_only }) => [bearer_only !== 'yes' && newLogin],
+  'openid-connect': ({ auth_methods, client_id }) => [
+    hasMatch(auth_methods, /^session$/) && hasMatch(client_id, /./) && newLogin,
+    'only four auth_methods work, and sessions are stored in Postgres',
+  ],
   opentelemetry: ({ sampling_rate }) => [
     sampling_rate === null && act('all requests are sampled by default; set sampling_rate to sample fewer'),
     'spans, retries and TLS checks differ',
@@ -121,10 +125,10 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
     hasMatch([config.add ?? null, config.replace ?? null], /^authorization:.*\$\(/i) &&
       'an empty Authorization is not sent',
   ],
-  'request-validator': () => [validatorDifference],
+  'request-validator': validatorDifferences,
   'response-ratelimiting': () => ['negative usage is ignored, and the service gets X-RateLimit-Remaining-*'],
   'response-transformer': (config) => transformerDifferences(config, 'json'),
-  session: () => [act('users must log in again'), 'a session ends when its credential is deleted or expires'],
+  session: () => [newLogin, 'a session ends when its credential is deleted or expires'],
   'standard-webhooks': () => ['a timestamp far in the future is rejected'],
   statsd: ({ metrics }) => [
     'packets have several lines and no shdict_usage',
@@ -141,7 +145,18 @@ export function findPluginDifferences(name: string, config: JsonObject): Differe
     /^(?:\w+-log|syslog|loggly)$/.test(name) && 'records omit connection headers such as Connection',
     isObject(queue) && !queue.max_bytes && 'a queue without max_bytes holds 16 MB per worker',
     hasMatch(custom_fields_by_lua, /./) && "custom_fields_by_lua changes only this plugin's records",
+    hasMatch(custom_fields_by_lua, /\breturn\s+nil\b/) &&
+      act('other loggers still record the fields that custom_fields_by_lua removes; repeat it in each one'),
     hasMatch(key_names ?? config.header_names ?? header_name, /-/) && 'a header name with - does not match _',
+  ]
+}
+
+function validatorDifferences(config: JsonObject): Differences {
+  return [
+    // The api_spec of oas-validation can be percent-encoded.
+    hasMatch(config, /(?:\b|%[\dA-Fa-f]{2})format\b/) &&
+      act('format is not checked, so invalid values reach the service; use pattern instead'),
+    'ambiguous or very complex JSON is rejected',
   ]
 }
 

@@ -87,7 +87,7 @@ export const reported: readonly (readonly [Sample, finding: string, ...phrases: 
   [plugin('session'), 'log in again', 'must log in again', '**session** ends', '**session** without'],
   [plugin('openid-connect', issuer), 'auth_methods', '[openid-connect]'],
   [plugin('mtls-auth', { ca_certificates: [id] }), 'X-Client-Cert', '[mtls-auth]'],
-  [plugin('request-validator', { body_schema: '[]' }), 'format is not checked', '[request-validator]'],
+  [plugin('request-validator', { body_schema: '[]' }), 'very complex JSON', '[request-validator]'],
   [
     plugin('oas-validation', validatorConfigs({})['oas-validation']),
     'first error',

@@ -95,6 +95,28 @@ describe('the differences from Kong', () => {
     ])
   })
 
+  it('need action if they end sessions, weaken a check or expose data', async () => {
+    const client = { issuer: 'https://a.test', client_id: ['a'], client_secret: ['b'] }
+    const oidc = { discovery: 'https://a.test/', client_id: 'a', client_secret: 'b' }
+    const actionsOf = async (name: string, config: JsonObject) =>
+      (await findingsOf('plugins', { name, config })).filter((line) => line.startsWith('act ')).join()
+    for (const [name, config, text] of [
+      ['openid-connect', client, 'log in again'],
+      ['oidc', oidc, 'log in again'],
+      ['cors', { headers: ['*'] }, 'Authorization'],
+      ['request-validator', { version: 'draft4', body_schema: '{"format": "email"}' }, 'format is not'],
+      ['file-log', { path: '/a', custom_fields_by_lua: { consumer: 'return nil' } }, 'other loggers'],
+    ] as [string, JsonObject, string][])
+      expect(await actionsOf(name, config), name).include(text)
+    for (const [name, config] of [
+      ['openid-connect', { ...client, auth_methods: ['bearer'] }],
+      ['oidc', { ...oidc, bearer_only: 'yes', use_jwks: 'yes' }],
+      ['request-validator', { version: 'draft4', body_schema: '{"type": "string"}' }],
+      ['file-log', { path: '/a', custom_fields_by_lua: { team: 'return "a"' } }],
+    ] as [string, JsonObject][])
+      expect(await actionsOf(name, config), name).equal('')
+  })
+
   it('are not reported for features that a plugin does not use', async () => {
     const endpoint = { traces_endpoint: 'http://a.test/' }
     for (const [name, config, unused] of [
