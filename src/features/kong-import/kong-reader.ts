@@ -129,7 +129,7 @@ export class KongReader {
     for (const row of batch) {
       const isLuaPlugin = entity.name === 'plugins' && this.#options.luaPlugins.has(row.name)
       const result = await convertRow(this.#options.model, entity, row, this.#snapshot, isLuaPlugin)
-      if ('fault' in result) this.#report('error', `${labelOf(entity, row)}: ${result.fault}`)
+      if ('fault' in result) this.#report('error', `${this.#labelWithScope(entity, row)}: ${result.fault}`)
       else {
         const texts = [...result.warnings, ...this.#options.runtimeWarnings.add(entity, result.stored)]
         for (const text of texts) warnings.push({ entity, row: result.stored, text })
@@ -144,11 +144,13 @@ export class KongReader {
   /** Rows with the same warning share a line. */
   #reportRows(warnings: readonly RowWarning[]): void {
     for (const [text, group] of Map.groupBy(warnings, ({ text }) => text)) {
-      const labels = group.map(({ entity, row }) =>
-        `${labelOf(entity, row)} ${this.#options.runtimeWarnings.describeScope(entity, row)}`.trimEnd(),
-      )
+      const labels = group.map(({ entity, row }) => this.#labelWithScope(entity, row))
       while (labels.length > 0) this.#report('warn', `${labels.splice(0, namesPerLine).join(', ')}: ${text}`)
     }
+  }
+
+  #labelWithScope(entity: Entity, row: Row): string {
+    return `${labelOf(entity, row)} ${this.#options.runtimeWarnings.describeScope(entity, row)}`.trimEnd()
   }
 
   #report(severity: Finding['severity'], text: string, details?: Pick<Finding, 'difference'>): void {

@@ -93,10 +93,13 @@ export class RuntimeWarnings {
     }
   }
 
-  /** Returns where a plugin runs, such as `on route orders`. Returns '' for all unscoped rows. */
+  /**
+   * Returns where a plugin runs, such as `on route orders`. Returns '' for all unscoped rows.
+   * @param row  a stored row, or a row of Kong's table
+   */
   describeScope(entity: Entity, row: Row): string {
     const scopes = scopeFields.flatMap((field) => {
-      const id = entity.name === 'plugins' && row[field]
+      const id = entity.name === 'plugins' && (row[field] ?? row[`${field}_id`])
       return id ? `${field.replace('_', ' ')} ${this.#scopeNames.get(id) ?? id}` : []
     })
     return scopes.length > 0 ? `on ${scopes.join(' and ')}` : ''

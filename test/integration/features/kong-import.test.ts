@@ -346,7 +346,9 @@ describe("the import of Kong's tables @slow", () => {
       update jwt_secrets set secret = ''`)
     const { run, rowOf, findings } = await gatewayFor(kong)
     expect(await run().catch(String)).to.include('because of 2 errors')
-    expect(findings.join()).to.include('(post-function): config.functions').and.include('secret: length')
+    expect(findings.join())
+      .to.include('(post-function) on route others: config.functions')
+      .and.include('secret: length')
 
     await kong.query(`delete from jwt_secrets;
       update plugins set config = config || '{"functions": []}' where name = 'post-function'`)
@@ -373,7 +375,7 @@ describe("the import of Kong's tables @slow", () => {
       'error workspaces: Kong has 2, and Troop cannot keep them separate',
       'error filter_chains: the table has rows, and this gateway has no such entity',
       `error plugins ${kongId('own')} (own-auth): this gateway does not have the plugin`,
-      `error plugins ${kongId('acl')} (acl): ordering: unknown field`,
+      `error plugins ${kongId('acl')} (acl) on route others: ordering: unknown field`,
       `error oauth2_credentials ${kongId('oauth2_credentials')} (app): client_secret: Troop cannot verify this hash`,
     ])
     expect(await rowOf('services')).to.equal(undefined)
@@ -418,7 +420,7 @@ describe("the import of Kong's tables @slow", () => {
       `update schema_meta set executed = '{016_280_to_300}'; update plugins set name = 'own' where name = 'cors'`,
     )
     expect(await start(), 'a plugin is missing').to.equal(0)
-    expect(lines.at(-1)).to.include('(own): this gateway does not have the plugin')
+    expect(lines.at(-1)).to.include('(own) on route others: this gateway does not have the plugin')
     await kong.query(`delete from plugins where name = 'own'`)
     expect([await start(), await start()]).to.deep.equal([1, 1])
   })
