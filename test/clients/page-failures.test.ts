@@ -330,7 +330,8 @@ describe('Admin UI while requests fail', () => {
     await page.locator('.nodes tbody tr').first().waitFor()
     const bar = page.getByRole('banner')
     expect((await bar.boundingBox())?.height).to.be.below(110)
-    for (const view of ['History', 'Vaults']) {
+    // The second choice of a view does not change the URL.
+    for (const view of ['History', 'History', 'Vaults', 'Vaults']) {
       await button(bar, 'Menu').click()
       await link(bar, view).click()
       await link(bar, view).waitFor({ state: 'hidden' })

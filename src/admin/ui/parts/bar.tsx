@@ -41,6 +41,12 @@ export function Bar() {
   // Only a phone has the menu button. Wider screens always show the links.
   const [isMenuOpen, setMenuOpen] = useState(false)
   useEffect(() => setMenuOpen(false), [currentLocation.value.path])
+  const menuButton = useRef<HTMLButtonElement>(null)
+  // A link to the current view does not change the path. Closing hides that link, so the focus must move.
+  const closeMenu = () => {
+    if (isMenuOpen) menuButton.current?.focus()
+    setMenuOpen(false)
+  }
   return (
     <header class="bar">
       <div>
@@ -51,6 +57,7 @@ export function Bar() {
           <button
             type="button"
             class="menu"
+            ref={menuButton}
             aria-expanded={isMenuOpen}
             onClick={() => setMenuOpen(!isMenuOpen)}
           >
@@ -61,7 +68,11 @@ export function Bar() {
           <ul>
             {views.map((view) => (
               <li key={view}>
-                <a href={href(`/${view}`)} aria-current={view === current ? 'page' : undefined}>
+                <a
+                  href={href(`/${view}`)}
+                  aria-current={view === current ? 'page' : undefined}
+                  onClick={closeMenu}
+                >
                   {capitalized(view)}
                 </a>
               </li>
@@ -75,7 +86,7 @@ export function Bar() {
       </div>
       {!hasNoRole && (
         <div>
-          <MoreViews current={current} />
+          <MoreViews current={current} onChoose={closeMenu} />
           <SearchField />
         </div>
       )}
@@ -84,13 +95,18 @@ export function Bar() {
 }
 
 /** Links to the views that do not fit in the first row. */
-function MoreViews({ current }: { readonly current: string }) {
+function MoreViews({ current, onChoose }: { readonly current: string; readonly onChoose: () => void }) {
   const lists = listedKinds.filter(({ path }) => !barViews.includes(path))
   const views = [...lists.map((kind) => [kind.path, capitalized(pluralOf(kind))]), ['file', 'Apply a file']]
   return (
     <nav class="kinds" aria-label="More configuration">
       {views.map(([view, label]) => (
-        <a key={view} href={href(`/${view}`)} aria-current={view === current ? 'page' : undefined}>
+        <a
+          key={view}
+          href={href(`/${view}`)}
+          aria-current={view === current ? 'page' : undefined}
+          onClick={onChoose}
+        >
           {label}
         </a>
       ))}
