@@ -141,20 +141,16 @@ describe('many writers on all nodes', function () {
       )
     await apply(1)
     let isOver = false
-    const statuses = new Set<number>()
+    const outcomes = new Set<string>()
     const repeat = async (step: (round: number) => Promise<unknown>) => {
       for (let round = 0; !isOver; round++) await step(round)
     }
     const patch = (name: string, i: number) =>
-      repeat(async (round) =>
-        statuses.add(
-          (
-            await (nodes[i % 3] as NodeProcess).askGateway('PATCH', `/services/${name}`, {
-              retries: round % 9,
-            })
-          ).status,
-        ),
-      )
+      repeat(async (round) => {
+        const node = nodes[i % 3] as NodeProcess
+        const { status, text } = await node.askGateway('PATCH', `/services/${name}`, { retries: round % 9 })
+        outcomes.add(status === 200 ? 'saved' : `${status} ${text}`)
+      })
     // An apply locks its rows in the order of their ids, so this transaction does too.
     const byHand = `begin; select from gateway_services order by id for update; update gateway_services set read_timeout = read_timeout + 1; commit`
     const revokers = new Revokers(nodes)
@@ -168,7 +164,7 @@ describe('many writers on all nodes', function () {
       }),
       revokers.run(30, 600).finally(() => (isOver = true)),
     ])
-    expect([[...statuses], revokers.incomplete]).to.deep.equal([[200], []])
+    expect([[...outcomes], revokers.incomplete]).to.deep.equal([['saved'], []])
     await revokers.expectNothingLost(await keysIn(database))
     expect(nodes.map(({ output }) => output).join()).not.to.include('deadlock')
   })
