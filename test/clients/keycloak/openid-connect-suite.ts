@@ -19,13 +19,14 @@ const shortLived = { attributes: { 'access.token.lifespan': '3' } }
 
 export function openidConnectSuite(stageOf: () => Stage): void {
   const page = new ManualPage('plugins/openid-connect')
+  const guide = new ManualPage('../guides/sign-in')
   const recipe = page.block('Sign-in with Keycloak', 'yaml')
   let stage: Stage
 
-  /** Creates the client by following the recipe's steps. */
+  /** Creates the client by following the steps of the guide that the recipe links to. */
   const putClient = (settings: JsonObject = {}) =>
     stage.realm.putClient('gateway', {
-      redirectUris: [stage.localize(page.code('http://127.0.0.1:8000/wiki/'))],
+      redirectUris: [stage.localize(guide.code('http://127.0.0.1:8000/wiki/'))],
       ...settings,
     })
 
