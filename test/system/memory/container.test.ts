@@ -190,8 +190,8 @@ describe('a node in a container', () => {
     await until(() => node.group.use.socket > 45 * mb)
     const beside = await windowOfUpload(trial)
     console.log(`      receive window: ${alone} bytes alone, ${beside} beside the downloads`)
-    // A narrowed socket offers 64 kB at most.
-    expect(beside).to.be.above(Math.min(alone / 2, mb))
+    // A narrowed socket offers 64 kB at most. The window of any other varies from 0.6 to 14 MB between runs.
+    expect(beside).to.be.above(Math.min(alone / 2, mb / 4))
   })
 })
 
