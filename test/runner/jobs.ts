@@ -40,6 +40,16 @@ const groupSeconds = 200
 
 const releaseFiles = Object.values(releaseParts).flat()
 
+/** These files need the cores to themselves. */
+const exclusiveFiles = [
+  // They overload a node and then check its deadlines, which it misses on a busy core.
+  ...(releaseParts.memory ?? []),
+  // The emulator would not finish in time.
+  ...(releaseParts.machine ?? []),
+  // It tolerates no stale read, but a write stops waiting for a starved node after one second.
+  'test/system/hybrid/cache-under-load.test.ts',
+]
+
 const suites: Readonly<Record<string, () => Job[]>> = {
   everyday: everydayJobs,
   ci: () => otherJobs().filter(({ files }) => !files.some((file) => releaseFiles.includes(file))),
@@ -66,12 +76,8 @@ export function isEveryday({ tests }: Job): boolean {
   return tests === 'untagged'
 }
 
-/**
- * The memory tests overload a node and then check its deadlines, which it misses on a busy core. The test
- * machine needs a core to itself to finish in time.
- */
 export function runsAlone({ files }: Job): boolean {
-  return files.some((file) => ['memory', 'machine'].some((part) => releaseParts[part]?.includes(file)))
+  return files.some((file) => exclusiveFiles.includes(file))
 }
 
 /** Returns true if a file of the job imports this file of `test/support`. */
