@@ -42,4 +42,31 @@ describe('simulated cluster with max_staleness', () => {
       },
       { onStale: 'refuse', maxStalenessMs: 1000, heartbeatIntervalMs: 500 },
     ))
+
+  it('rejects requests on an isolated node once writes no longer wait for it @slow', () =>
+    scenario(
+      2,
+      ({ world, node, strike, change, run }) => {
+        const requestEverything = () => {
+          const statuses: string[] = []
+          for (const request of world.workload.everything()) {
+            const check = world.oracle.asked(node(2), node(2).workers[0] as object, request)
+            node(2).ask(0, request, (status) => {
+              statuses.push(status)
+              return check(status)
+            })
+          }
+          run(100)
+          return new Set(statuses)
+        }
+        expect(requestEverything()).to.not.be.empty.and.not.include('503')
+        const ends = [strike('partition'), strike('cut from datastore', 0.9)]
+        const write = change(node(1))
+        run(3000)
+        expect(write.answer).to.be.an('object')
+        expect(requestEverything()).to.have.all.keys('503')
+        for (const end of ends) end()
+      },
+      { onStale: 'refuse', maxStalenessMs: 1000, heartbeatIntervalMs: 500 },
+    ))
 })
