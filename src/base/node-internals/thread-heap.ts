@@ -57,9 +57,13 @@ export function collectNow(): void {
   collect({ type: 'minor' })
 }
 
-/** Like `collectNow`, but also compacts the heap and shrinks its young generation. It takes twice as long. */
+/**
+ * Like `collectNow`, but also compacts the heap, shrinks its young generation, and drops Node's copies of
+ * compiled code. It takes twice as long.
+ */
 export function shrinkNow(): void {
   const collect = loadCollector()
+  flushCompileCache()
   collect({ type: 'major', execution: 'sync', flavor: 'last-resort' })
   collect({ type: 'minor' })
 }

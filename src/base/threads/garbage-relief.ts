@@ -4,6 +4,7 @@ import type { Clock } from '../clock.ts'
 import { collectNow, heldBytes, shrinkNow } from '../node-internals/thread-heap.ts'
 import { loadTrim } from '../os/allocator.ts'
 import { Pressure } from './memory-pressure.ts'
+import { shrunkHeapBytesMax } from './memory-release.ts'
 
 /** Less growth than this since the last garbage collection or trim does not justify another. */
 const growthBytesMin = 6 * 2 ** 20
@@ -39,6 +40,11 @@ export class GarbageRelief {
   #lowestHeldBytes = 0
   #peakTransfers = 0
   #pausedUntil = Number.NEGATIVE_INFINITY
+  /**
+   * Startup leaves megabytes that only `shrink` frees. memory-release.ts waits for an idle thread, but a
+   * restarted node can be busy from its first second.
+   */
+  #hasStartupPages = true
   /** Defined once this thread has freed memory for the running job. */
   #shrunk: { lowestProcessBytes: number; readonly pausedUntil: number } | undefined
 
@@ -56,13 +62,14 @@ export class GarbageRelief {
    * @param processBytes  the size of this process
    */
   relieve(pressure: Pressure, processBytes: number): boolean {
-    const { clock, transfers } = this.#options
+    const { clock, transfers, heap } = this.#options
     const startedAt = clock.monotonic()
     this.#peakTransfers = Math.max(this.#peakTransfers, transfers())
     this.#lowestProcessBytes = Math.min(this.#lowestProcessBytes, processBytes)
     if (pressure === Pressure.none || (pressure < Pressure.high && startedAt < this.#pausedUntil))
       return false
-    if (this.#hasGarbage()) this.collect()
+    if (this.#hasStartupPages && heap.heldBytes() <= shrunkHeapBytesMax) this.shrink()
+    else if (this.#hasGarbage()) this.collect()
     else if (processBytes - this.#lowestProcessBytes >= growthBytesMin) this.#trim()
     else return false
     this.#pausedUntil = startedAt + (clock.monotonic() - startedAt) * pauseFactor
@@ -97,12 +104,17 @@ export class GarbageRelief {
   /** Frees more than `collect`, and takes longer. */
   shrink(): void {
     this.#options.heap.shrinkNow()
-    this.#trim()
+    this.#hasStartupPages = false
+    this.#afterCollection()
   }
 
   collect(): void {
+    this.#options.heap.collectNow()
+    this.#afterCollection()
+  }
+
+  #afterCollection(): void {
     const { transfers, heap } = this.#options
-    heap.collectNow()
     this.#lowestHeldBytes = heap.heldBytes()
     this.#peakTransfers = transfers()
     this.#trim()

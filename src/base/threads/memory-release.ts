@@ -21,7 +21,7 @@ const burstConnections = 500
 /**
  * Only heaps up to this size are shrunk, because that pauses the thread for 2 to 8 ms per MB of live data.
  */
-const heapBytesMax = 96 * 2 ** 20
+export const shrunkHeapBytesMax = 96 * 2 ** 20
 
 export interface MemoryReleaseOptions {
   readonly clock: Clock
@@ -75,7 +75,7 @@ export class MemoryRelease {
 
   async #release(): Promise<void> {
     const { heap } = this.#options
-    const isSmall = () => heap.usedBytes() <= heapBytesMax
+    const isSmall = () => heap.usedBytes() <= shrunkHeapBytesMax
     this.#hadBurst = false
     if (isSmall()) return await heap.shrink()
     // Only a collection shows how much is garbage. The thread may be busy again when it ends.

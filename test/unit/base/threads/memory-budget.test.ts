@@ -215,9 +215,19 @@ describe('garbage collection under memory pressure', () => {
 
   it('does nothing while memory is available, or while nothing changes', () => {
     const { clock, relieve } = start()
-    expect([relieve(Pressure.none), relieve()]).to.deep.equal(['', 'collect,trim'])
+    expect([relieve(Pressure.none), relieve()]).to.deep.equal(['', 'shrink,trim'])
     clock.advance(60_000)
     expect(relieve(Pressure.high)).to.equal('')
+  })
+
+  it('returns the pages that startup has left only once, and only if the heap is small enough for a short pause', () => {
+    const { clock, state, relieve } = start()
+    const callsAt = (heldMb: number) => {
+      clock.advance(60_000)
+      state.heldMb = heldMb
+      return relieve()
+    }
+    expect([200, 20, 30].map(callsAt)).to.deep.equal(['collect,trim', 'shrink,trim', 'collect,trim'])
   })
 
   it('drops caches and shrinks the heap for a job that runs low on memory, and again after growth', () => {
