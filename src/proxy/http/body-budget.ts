@@ -21,6 +21,9 @@ const burstBytes = 16 * 2 ** 20
 /** One event loop iteration can read this much, so even a fast disk falls that far behind. */
 const diskBacklogBytes = 64 * 2 ** 20
 
+/** The smallest default of `proxy.body_budget`. */
+const optionalLimitMin = 16 * 2 ** 20
+
 /** Larger bodies wait until the node has enough free memory to process them. */
 const largeBodyBytes = 512 * 1024
 
@@ -149,10 +152,18 @@ export class BodyBudget {
     })
   }
 
+  /**
+   * The budget from which bodies that need not stay in memory get their shares. `proxy.body_budget` is fixed
+   * at startup, and would let them fill a memory limit that was lowered later.
+   */
+  get #optionalLimit(): number {
+    return Math.min(this.#capacity.limit, Math.max(optionalLimitMin, this.memory.reservableBytes / 4))
+  }
+
   get #pendingBytesMax(): number {
     return this.memory.pressure >= Pressure.moderate
-      ? this.#reducedCapacity.limit
-      : this.#capacity.limit + diskBacklogBytes
+      ? this.#optionalLimit / 4
+      : this.#optionalLimit + diskBacklogBytes
   }
 
   recordLack(lack: DiskLack): void {
@@ -166,12 +177,12 @@ export class BodyBudget {
     if (this.memory.pressure >= Pressure.moderate && !isNeeded && bytes > 0 && this.#isBeyondShare(bytes))
       return false
     if (balance === this.streamable) {
-      const isGranted = this.#heldBytes + balance.bytes + bytes <= this.#capacity.limit / 4
+      const isGranted = this.#heldBytes + balance.bytes + bytes <= this.#optionalLimit / 4
       if (isGranted) this.add(balance, bytes)
       return isGranted
     }
     // Uploads can stall for minutes, so they leave memory to the bodies that cannot go to disk.
-    if (urgency === 'movable' && this.#heldBytes + bytes > this.#capacity.limit / 2) return false
+    if (urgency === 'movable' && this.#heldBytes + bytes > this.#optionalLimit / 2) return false
     if (bytes > 0 && !this.#canProcess(balance.bytes + bytes, urgency)) return false
     const hasCapacity = bytes <= 0 || balance === this.#overdrawn || this.#fits(balance.destination, bytes)
     const mayOverdraw = isNeeded || balance.bytes === this.#heldBytes
@@ -214,7 +225,7 @@ export class BodyBudget {
    * Under memory pressure, a few optional bodies still stay in memory, so that light traffic avoids the disk.
    */
   #isBeyondShare(bytes: number): boolean {
-    return this.#heldBytes + this.streamable.bytes + bytes > this.#capacity.limit / 16
+    return this.#heldBytes + this.streamable.bytes + bytes > this.#optionalLimit / 16
   }
 
   /** Returns false if another request overdraws, and the budget cannot absorb that request's bodies again. */

@@ -48,6 +48,25 @@ describe('the memory budget for bodies', () => {
     worker = new Worker()
   })
 
+  it('keeps fewer bodies that can go to disk in memory after the memory limit is lowered', () => {
+    const { clock, counters } = worker
+    const memory = new ScriptedMemory(clock)
+    const budget = new BodyBudget({ bytesMax: 900 * mb, memory, clock, counters })
+    const fitsAt = (limitMb: number, urgency: 'movable' | 'needed') => {
+      const balance = { destination: 'a', bytes: 0 }
+      memory.next.limitBytes = limitMb * mb
+      memory.measure()
+      const fits = budget.tryAdd(balance, 30 * mb, urgency)
+      budget.add(balance, -balance.bytes)
+      return fits
+    }
+    expect([fitsAt(4096, 'movable'), fitsAt(256, 'movable'), fitsAt(256, 'needed')]).to.deep.equal([
+      true,
+      false,
+      true,
+    ])
+  })
+
   it('lets a large body wait while traffic has made the node low on memory', async () => {
     const { clock, counters } = worker
     const memory = new ScriptedMemory(clock)
