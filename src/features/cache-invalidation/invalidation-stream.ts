@@ -60,6 +60,8 @@ export class InvalidationStream {
   readonly #log: number[] = []
   /** The number of invalidations before the first one in the log. */
   #start = 0
+  /** The end of the stream without the invalidations that wait for the next batch. */
+  #batched = 0
   #nextBatch: Promise<boolean> | undefined
   /** The shortest timeout of the callers that wait for the next batch. */
   #nextLimitMs = limitMsMax
@@ -73,7 +75,7 @@ export class InvalidationStream {
    * detect a gap.
    */
   connect(key: unknown, send: Send): void {
-    const added = { send, sent: this.#end, inFlight: 0, isBehind: false, isDue: false, isConnected: true }
+    const added = { send, sent: this.#batched, inFlight: 0, isBehind: false, isDue: false, isConnected: true }
     const receiver = this.#receivers.get(key) ?? added
     receiver.send = send
     receiver.isDue = this.#end > 0
@@ -115,6 +117,7 @@ export class InvalidationStream {
     const limitMs = this.#nextLimitMs
     this.#nextBatch = undefined
     this.#nextLimitMs = limitMsMax
+    this.#batched = this.#end
     this.#start += this.#log.splice(0, this.#log.length - logMax).length
     for (const receiver of this.#receivers.values()) this.#sendTo(receiver)
     return this.#wait(limitMs)
@@ -152,7 +155,7 @@ export class InvalidationStream {
     void receiver
       .send({ from, hashes: this.#log.slice(from - this.#start), hasGap: from > sent }, limitMsMax)
       .then(
-        () => this.#onAcknowledged(receiver, end),
+        () => this.#onAcknowledged(receiver, sent, end),
         () => this.#onFailed(receiver, sent, isResending),
       )
       .then(() => {
@@ -162,11 +165,14 @@ export class InvalidationStream {
       })
   }
 
-  #onAcknowledged(receiver: Receiver, end: number): void {
+  /** An earlier call may still fail, or be waiting for the next hop, so its waits continue. */
+  #onAcknowledged(receiver: Receiver, from: number, end: number): void {
     receiver.isResending = false
     if (!receiver.retry) receiver.isBehind = false
-    for (const wait of this.#waits)
-      if (wait.end <= end && wait.pending.delete(receiver) && wait.pending.size === 0) wait.finish()
+    for (const wait of this.#waits) {
+      const isInBatch = from < wait.end && wait.end <= end
+      if (isInBatch && wait.pending.delete(receiver) && wait.pending.size === 0) wait.finish()
+    }
   }
 
   /**

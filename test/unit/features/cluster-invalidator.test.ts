@@ -216,6 +216,37 @@ describe('invalidations across the cluster', () => {
     expect([isReplaced, b.purges]).to.deep.equal([true, 0])
   })
 
+  it('still wait for the data planes of a node whose connection is replaced while it relays', async () => {
+    y.inbox = []
+    const written = write(a, 1)
+    await pass(0)
+    setConnected(a, b, true)
+    await pass(100)
+    y.resume()
+    expect((await written).lacking).to.have.length(0)
+  })
+
+  it('still wait for a batch that the control plane has rejected, after it has accepted a later one', async () => {
+    const { promise: refusal, reject } = Promise.withResolvers()
+    let calls = 0
+    x.invalidator.setControlPlane((batch, limitMs) =>
+      ++calls === 1 ? refusal : a.receive(() => a.invalidator.receiveFromDataPlane(batch), limitMs),
+    )
+    const first = write(x, 1)
+    await pass(0)
+    await write(x, 2)
+    reject(new Error('busy'))
+    expect((await first).lacking).to.have.length(0)
+  })
+
+  it('reach a node that connects just before their batch is sent, without a delay or a purge', async () => {
+    setConnected(a, b, false)
+    const written = write(a, 1)
+    setConnected(a, b, true)
+    const { ms, lacking } = await written
+    expect([ms, lacking.length, purged().length]).to.deep.equal([0, 0, 0])
+  })
+
   it('purge nothing after a reconnection without a gap', async () => {
     await write(a, 1)
     for (const isConnected of [false, true]) setConnected(a, b, isConnected)
