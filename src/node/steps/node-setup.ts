@@ -54,6 +54,7 @@ async function readProxySetup(config: Config, { options, dir, services }: SetupC
     config: withoutSecrets(config),
     kongConfiguration: kongConfigurationOf(config),
     expectsRoutes: config.kong_env || appliedNames(config).length > 0,
+    hasDefaultBodyBudget: config.derived.includes('proxy.body_budget'),
     pair: await loadPair('ssl', config, dir, services),
     upstreamTls: {
       authorities: await loadUpstreamAuthorities(config),

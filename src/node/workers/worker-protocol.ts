@@ -34,6 +34,8 @@ export interface ProxySetup {
   readonly kongConfiguration: KongConfiguration
   /** True if the settings show that the gateway is meant for routes, not for the APIs of Kong 0.8. */
   readonly expectsRoutes: boolean
+  /** True if `proxy.body_budget` was derived from the memory limit. */
+  readonly hasDefaultBodyBudget: boolean
   /** For the TLS listeners. */
   readonly pair: KeyPair
   readonly upstreamTls: UpstreamTlsContextOptions

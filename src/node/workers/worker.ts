@@ -76,7 +76,7 @@ import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
 import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import type { PublicConfig } from '../../settings/config.ts'
-import { cacheShare } from '../../settings/memory-plan.ts'
+import { cacheShare, defaultBodyBudget } from '../../settings/memory-plan.ts'
 import { connectionCapacityFor, reserveForConnections } from '../../settings/open-files.ts'
 import {
   createResolver,
@@ -177,6 +177,9 @@ class ProxyWorker implements WorkerMethods {
     this.#compressors = new Compressors(memory)
     this.#bodyBudget = new BodyBudget({
       ...bodyCapacityOf(config, () => memory.measure()),
+      currentDefault: proxy.hasDefaultBodyBudget
+        ? () => defaultBodyBudget(config.workers, memory.use.limitBytes)
+        : undefined,
       memory,
       onBurstEnd: () => this.#memoryRelease.noteBurst(),
       clock: systemClock,

@@ -21,9 +21,6 @@ const burstBytes = 16 * 2 ** 20
 /** One event loop iteration can read this much, so even a fast disk falls that far behind. */
 const diskBacklogBytes = 64 * 2 ** 20
 
-/** The smallest default of `proxy.body_budget`. */
-const optionalLimitMin = 16 * 2 ** 20
-
 /** Larger bodies wait until the node has enough free memory to process them. */
 const largeBodyBytes = 512 * 1024
 
@@ -55,6 +52,8 @@ export interface DiskSpace {
 export interface BodyBudgetOptions {
   /** The setting `proxy.body_budget`. */
   readonly bytesMax: number
+  /** Returns the setting's default for the current memory limit. Undefined if the setting has a value. */
+  readonly currentDefault?: (() => number) | undefined
   /** Bounds a body that is read ahead beyond `proxy.held_body_max`, and all bodies in `file`. Default 0. */
   readonly uploadBytesMax?: number
   /** The node's budget, of which the bodies are a part. Default: unlimited. */
@@ -96,6 +95,7 @@ export class BodyBudget {
   readonly #capacity: Capacity
   /** Replaces `#capacity` while the node's memory is full. */
   readonly #reducedCapacity: Capacity
+  readonly #currentDefault: () => number
   readonly #bytesByDestination = new Map<string, number>()
   /**
    * Sum over the destinations. Copies can take a destination beyond the limit, and that excess is not charged
@@ -129,6 +129,7 @@ export class BodyBudget {
     })
     this.#capacity = capacityOf(bytesMax)
     this.#reducedCapacity = capacityOf(bytesMax / 4)
+    this.#currentDefault = options.currentDefault ?? (() => bytesMax)
     this.uploadBytesMax = uploadBytesMax
     this.space = space
     this.disk = file && this.#createDisk(file, uploadBytesMax, false)
@@ -153,11 +154,11 @@ export class BodyBudget {
   }
 
   /**
-   * The budget from which bodies that need not stay in memory get their shares. `proxy.body_budget` is fixed
-   * at startup, and would let them fill a memory limit that was lowered later.
+   * The budget from which bodies that need not stay in memory get their shares. With the default from
+   * startup, they would fill a memory limit that was lowered later.
    */
   get #optionalLimit(): number {
-    return Math.min(this.#capacity.limit, Math.max(optionalLimitMin, this.memory.reservableBytes / 4))
+    return Math.min(this.#capacity.limit, this.#currentDefault())
   }
 
   get #pendingBytesMax(): number {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
+import { defaultBodyBudget } from '../../../src/settings/memory-plan.ts'
 import { requireMemoryLimits } from '../../support/node/memory-limit.ts'
 import type { Launch } from '../../support/node/node-process.ts'
 import { eventually, until } from '../../support/wait.ts'
@@ -93,16 +94,21 @@ describe('a node in a container', () => {
         await eventually(async () => expect(await budgetMb()).to.equal(size.limitMb === 256 ? 196 : 446))
         // The workers read the limit by themselves.
         await setTimeout(2000)
+        let heldBytes = 0
         await trial.expectServed(
           async () => {
             const uploads = waitingUploads(trial, 700 * scale, 400_000)
-            await setTimeout(10_000)
+            await setTimeout(3000)
+            heldBytes = Number((await node.metrics()).value('troop_held_body_bytes'))
+            await setTimeout(7000)
             services.release()
             return uploads
           },
           overloadOutcome,
-          1 / 5,
+          // The connections fill 256 MB, so even a node that starts with that limit may serve only a sixth.
+          size.limitMb === 256 ? 1 / 10 : 1 / 5,
         )
+        expect(heldBytes).to.be.below(size.workers * defaultBodyBudget(size.workers, size.limitMb * mb))
         await node.group.setLimit(2048 * mb)
         await eventually(async () => expect(await budgetMb()).to.equal(1882))
       })

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { appendChunk, type BodyHold, smallBodyBytes } from '../../../../src/plugins/api/body-hold.ts'
 import { BodyAccount, memoryWaitMs } from '../../../../src/proxy/http/body-account.ts'
-import { BodyBudget } from '../../../../src/proxy/http/body-budget.ts'
+import { BodyBudget, type Urgency } from '../../../../src/proxy/http/body-budget.ts'
 import { standstillMs } from '../../../../src/proxy/http/body-queue.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { defaultBodyBudget } from '../../../../src/settings/memory-plan.ts'
@@ -48,24 +48,32 @@ describe('the memory budget for bodies', () => {
     worker = new Worker()
   })
 
-  it('keeps fewer bodies that can go to disk in memory after the memory limit is lowered', () => {
+  /** Returns whether a body of 30 MB fits in a budget of 900 MB, for each memory limit in MB. */
+  function fitsUnder(isDefault: boolean, ...bodies: [number, Urgency][]): boolean[] {
     const { clock, counters } = worker
     const memory = new ScriptedMemory(clock)
-    const budget = new BodyBudget({ bytesMax: 900 * mb, memory, clock, counters })
-    const fitsAt = (limitMb: number, urgency: 'movable' | 'needed') => {
-      const balance = { destination: 'a', bytes: 0 }
+    const currentDefault = isDefault ? () => defaultBodyBudget(1, memory.use.limitBytes) : undefined
+    const budget = new BodyBudget({ bytesMax: 900 * mb, currentDefault, memory, clock, counters })
+    return bodies.map(([limitMb, urgency]) => {
+      const balance = urgency === 'optional' ? budget.streamable : { destination: 'a', bytes: 0 }
       memory.next.limitBytes = limitMb * mb
       memory.measure()
       const fits = budget.tryAdd(balance, 30 * mb, urgency)
       budget.add(balance, -balance.bytes)
       return fits
-    }
-    expect([fitsAt(4096, 'movable'), fitsAt(256, 'movable'), fitsAt(256, 'needed')]).to.deep.equal([
-      true,
-      false,
-      true,
-    ])
-  })
+    })
+  }
+
+  for (const urgency of ['movable', 'optional'] as const) {
+    it(`keeps fewer ${urgency} bodies in memory while the memory limit is lower than at startup`, () => {
+      const fits = fitsUnder(true, [4096, urgency], [256, urgency], [256, 'needed'], [4096, urgency])
+      expect(fits).to.deep.equal([true, false, true, true])
+    })
+
+    it(`gives ${urgency} bodies their share of a budget that is set, whatever the memory limit`, () => {
+      expect(fitsUnder(false, [4096, urgency], [256, urgency])).to.deep.equal([true, true])
+    })
+  }
 
   it('lets a large body wait while traffic has made the node low on memory', async () => {
     const { clock, counters } = worker
