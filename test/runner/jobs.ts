@@ -48,6 +48,8 @@ const exclusiveFiles = [
   ...(releaseParts.machine ?? []),
   // It tolerates no stale read, but a write stops waiting for a starved node after one second.
   'test/system/hybrid/cache-under-load.test.ts',
+  // It tolerates no lookup in Postgres, but a starved node stops waiting for its local copy after 200 ms.
+  'test/system/consumers/local-reads.test.ts',
 ]
 
 const suites: Readonly<Record<string, () => Job[]>> = {
