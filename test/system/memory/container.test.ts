@@ -105,8 +105,7 @@ describe('a node in a container', () => {
             return uploads
           },
           overloadOutcome,
-          // The connections fill 256 MB, so even a node that starts with that limit may serve only a sixth.
-          size.limitMb === 256 ? 1 / 10 : 1 / 5,
+          1 / 5,
         )
         expect(heldBytes).to.be.below(size.workers * defaultBodyBudget(size.workers, size.limitMb * mb))
         await node.group.setLimit(2048 * mb)

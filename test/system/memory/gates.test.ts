@@ -41,9 +41,9 @@ for (const size of sizes)
         }),
       ))
 
-    // With their buffers in the kernel, 250 to 500 of them fit into 256 MB, or about 270 without a database.
-    // Without a database, 1000 is also just about what fits into 512 MB.
-    const pausedShare = isSmall ? 1 / 5 : 4 / 5
+    // With their buffers in the kernel, about 450 of them fit into 256 MB, or 270 without a database. Without
+    // a database, 1000 is also just about what fits into 512 MB.
+    const pausedShare = isSmall ? (size.isDbless ? 1 / 5 : 1 / 3) : 4 / 5
     it('survives 1000 TLS clients that pause in a download of 1 MB', () =>
       trial.expectServed(
         () => trial.pauseDownloads(1000),

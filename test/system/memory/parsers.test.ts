@@ -152,15 +152,14 @@ for (const size of sizes)
 
     it('pass a list of ordinary records through each plugin', async () => {
       const records = jsonBodies.records(bodyBytes)
-      // The response comes first, because the Lua routes leave the node with 30 MB less for later bodies.
-      response = records.bytes
-      const outcomes: Record<string, string> = { responses: await call('responses', small) }
-      response = Buffer.alloc(0)
+      const outcomes: Record<string, string> = {}
       const withKey = Buffer.concat([Buffer.from('{"apikey":"key-of-ada",'), records.bytes.subarray(1)])
       for (const route of routes) {
         const body = route.startsWith('lua') ? jsonBodies.records(luaRecordsBytes) : records
         outcomes[route] = await call(route, route === 'key-auth' ? { ...records, bytes: withKey } : body)
       }
+      response = records.bytes
+      outcomes.responses = await call('responses', small)
       await expectSurvived(Object.values(outcomes))
       const isExcused = (route: string) => size.limitMb === 256 && size.isDbless && costliest.includes(route)
       const failures = Object.entries(outcomes).filter(
