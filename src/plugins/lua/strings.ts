@@ -34,21 +34,6 @@ function withoutZeros(decimal: string): string {
   return decimal.includes('.') ? decimal.replace(/\.?0*$/, '') : decimal
 }
 
-/** A global `replace` keeps all its matches until it returns, so long strings are replaced in slices. */
-const sliceLength = 32 * 1024
-
-/** @param pattern  global, and for single characters */
-export function replaceCharacters(
-  bytes: string,
-  pattern: RegExp,
-  replace: (found: string) => string,
-): string {
-  let replaced = ''
-  for (let at = 0; at < bytes.length; at += sliceLength)
-    replaced += bytes.slice(at, at + sliceLength).replace(pattern, replace)
-  return replaced
-}
-
 export function unescapeComponent(bytes: string): string {
   return /[+%]/.test(bytes) ? unescapeBytes(Buffer.from(bytes, 'latin1')).toString('latin1') : bytes
 }

@@ -24,8 +24,8 @@ const cjson: LuaLibrary<ModuleContext> = {
     'null',
   ],
   internals: {
-    encode: (_, value, emptyTableAsObject, escapesSlash, precision, convertsSparse) =>
-      encodeJson(value, {
+    encode: ({ host }, value, emptyTableAsObject, escapesSlash, precision, convertsSparse) =>
+      encodeJson(value, host.memory, {
         emptyTableAsObject: emptyTableAsObject === true,
         escapesSlash: escapesSlash === true,
         precision: checkPrecision(precision),

@@ -3,10 +3,11 @@
 
 import { countJson } from '../../../base/parsing/json-cost.ts'
 import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
-import { bytesPerMatch, countOf, quotingCost } from '../../../base/parsing/text-cost.ts'
+import { bytesPerMatch, countOf } from '../../../base/parsing/text-cost.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { checkDecodedValues, type HostValue, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
-import { formatDigits, replaceCharacters, toBytes } from '../strings.ts'
+import { formatDigits, toBytes } from '../strings.ts'
+import { TextBuilder } from '../text-builder.ts'
 
 export interface JsonOptions {
   readonly emptyTableAsObject: boolean
@@ -43,26 +44,56 @@ const escapes: Readonly<Record<string, string>> = {
 }
 const letters = new Map(Object.entries(escapes).map(([letter, character]) => [character, letter]))
 
-/** @throws {LuaFault} */
-export function encodeJson(value: LuaValue, options = defaultJsonOptions): string {
-  if (typeof value === 'string') return quote(value, options)
-  if (typeof value === 'number') return encodeNumber(value, options)
-  if (typeof value === 'boolean') return String(value)
-  if (value === undefined || value === null) return 'null'
-  if (!(value instanceof LuaTable))
-    throw new LuaFault(`Cannot serialise ${typeOf(value)}: type not supported`)
-  const length = arrayLength(value, options)
-  if (length !== undefined)
-    return `[${Array.from({ length }, (_, i) => encodeJson(value.get(i + 1), options))}]`
-  return `{${Array.from(value, ([key, item]) => `${encodeKey(key, options)}:${encodeJson(item, options)}`)}}`
+/** @throws {LuaFault}, and {ParseRejected}, which `pcall` cannot catch */
+export function encodeJson(value: LuaValue, memory: ParseMemory, options = defaultJsonOptions): string {
+  const json = new TextBuilder(memory)
+  writeValue(json, value, options)
+  return json.toString()
 }
 
-function quote(text: string, { escapesSlash }: JsonOptions): string {
-  const escaped = replaceCharacters(text, /[^ -~\x80-\xff]|["\\/]/g, (character) => {
-    if (character === '/' && !escapesSlash) return character
-    return `\\${letters.get(character) ?? `u${character.charCodeAt(0).toString(16).padStart(4, '0')}`}`
-  })
-  return `"${escaped}"`
+function writeValue(json: TextBuilder, value: LuaValue, options: JsonOptions): void {
+  if (typeof value === 'string') writeString(json, value, options)
+  else if (typeof value === 'number') json.add(encodeNumber(value, options))
+  else if (typeof value === 'boolean') json.add(String(value))
+  else if (value === undefined || value === null) json.add('null')
+  else if (value instanceof LuaTable) writeTable(json, value, options)
+  else throw new LuaFault(`Cannot serialise ${typeOf(value)}: type not supported`)
+}
+
+function writeTable(json: TextBuilder, table: LuaTable, options: JsonOptions): void {
+  const length = arrayLength(table, options)
+  if (length === undefined) writeObject(json, table, options)
+  else writeArray(json, table, length, options)
+}
+
+function writeArray(json: TextBuilder, table: LuaTable, length: number, options: JsonOptions): void {
+  json.add('[')
+  for (let index = 1; index <= length; index++) {
+    if (index > 1) json.add(',')
+    writeValue(json, table.get(index), options)
+  }
+  json.add(']')
+}
+
+function writeObject(json: TextBuilder, table: LuaTable, options: JsonOptions): void {
+  let count = 0
+  json.add('{')
+  for (const [key, item] of table) {
+    if (count++ > 0) json.add(',')
+    writeString(json, keyText(key, options), options)
+    json.add(':')
+    writeValue(json, item, options)
+  }
+  json.add('}')
+}
+
+function writeString(json: TextBuilder, text: string, { escapesSlash }: JsonOptions): void {
+  const escaped = escapesSlash ? /[^ -~\x80-\xff]|["\\/]/g : /[^ -~\x80-\xff]|["\\]/g
+  json.add('"').addReplaced(text, escaped, escapeCharacter).add('"')
+}
+
+function escapeCharacter(character: string): string {
+  return `\\${letters.get(character) ?? `u${character.charCodeAt(0).toString(16).padStart(4, '0')}`}`
 }
 
 function encodeNumber(value: number, { precision }: JsonOptions): string {
@@ -73,9 +104,9 @@ function encodeNumber(value: number, { precision }: JsonOptions): string {
     : formatDigits(value, precision)
 }
 
-function encodeKey(key: LuaValue, options: JsonOptions): string {
-  if (typeof key === 'string') return quote(key, options)
-  if (typeof key === 'number') return `"${encodeNumber(key, options)}"`
+function keyText(key: LuaValue, options: JsonOptions): string {
+  if (typeof key === 'string') return key
+  if (typeof key === 'number') return encodeNumber(key, options)
   throw new LuaFault(`Cannot serialise ${typeOf(key)}: table key must be a number or string`)
 }
 
@@ -107,9 +138,7 @@ export function decodeJson(bytes: string, marksArrays: boolean, memory: ParseMem
 function decodingCost(bytes: string): number {
   const { values, containers, strings, nameBytes } = countJson(bytes)
   const valueBytes = values * 78 + containers * 170 + strings * 10 + nameBytes / 4
-  // cjson accepts raw control characters, and an encoder would write each as six.
-  const growthBytes = quotingCost(bytes) - 4 * bytes.length
-  return bytes.length + growthBytes + valueBytes + countOf(bytes, '\\') * bytesPerMatch
+  return bytes.length + valueBytes + countOf(bytes, '\\') * bytesPerMatch
 }
 
 const tokenNames: Readonly<Record<string, string>> = {

@@ -1,22 +1,22 @@
 // The module `socket.url` of LuaSocket. It only works on strings, and opens no socket.
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { bytesPerMatch, countOf } from '../../../base/parsing/text-cost.ts'
 import { type LuaLibrary, results } from '../runtime/library.ts'
 import { stringArgument } from '../runtime/values.ts'
+import { TextBuilder } from '../text-builder.ts'
+import type { ModuleContext } from './module-context.ts'
 
 const parts =
   /^(?:(?<scheme>[a-z\d][a-z\d+.-]*):)?(?:\/\/(?<authority>[^/?#]*))?(?<path>[^;?#]+)?(?:;(?<params>[^?#]*))?(?:\?(?<query>[^#]*))?(?:#(?<fragment>.*))?$/is
 const authorityParts = /^(?:(?<userinfo>[^@]*)@)?(?<host>.*?)(?::(?<port>[^:\]]*))?$/s
 
-export const socketUrl: LuaLibrary<unknown> = {
+export const socketUrl: LuaLibrary<ModuleContext> = {
   name: 'socket.url',
   kind: 'module',
   names: ['build', 'parse'],
   functions: {
-    escape: (_, text) =>
-      stringArgument(text, 1, 'escape').replace(
-        /\W/g,
-        (byte) => `%${Buffer.from(byte, 'latin1').toString('hex')}`,
-      ),
-    unescape: (_, text) => stringArgument(text, 1, 'unescape').replace(/%[\da-f]{2}/gi, unescape),
+    escape: ({ host }, text) => escapeBytes(stringArgument(text, 1, 'escape'), host.memory),
+    unescape: ({ host }, text) => unescapeBytes(stringArgument(text, 1, 'unescape'), host.memory),
   },
   internals: {
     parse: (_, url) => (url ? parseUrl(stringArgument(url, 1, 'parse')) : results(undefined, 'invalid url')),
@@ -54,4 +54,14 @@ function parseUrl(url: string): Record<string, string | undefined> {
   const login =
     colon < 0 ? { user: userinfo } : { user: userinfo?.slice(0, colon), password: userinfo?.slice(colon + 1) }
   return { ...found, ...login, userinfo, port, host: host?.replace(/^\[(.+)\]$/, '$1') || undefined }
+}
+
+function escapeBytes(bytes: string, memory: ParseMemory): string {
+  const escapeByte = (byte: string) => `%${byte.charCodeAt(0).toString(16).padStart(2, '0')}`
+  return new TextBuilder(memory).addReplaced(bytes, /\W/g, escapeByte).toString()
+}
+
+function unescapeBytes(bytes: string, memory: ParseMemory): string {
+  using _reservation = reserveToParse(memory, bytes, () => countOf(bytes, '%') * bytesPerMatch)
+  return bytes.replace(/%[\da-f]{2}/gi, unescape)
 }

@@ -57,10 +57,11 @@ export function encodeBody(
   table: LuaTable,
   contentType: string,
   boundary: string,
+  memory: ParseMemory,
 ): [body: string, type: string] {
   const type = mediaTypeOf(contentType)
-  if (type === form) return [encodeArguments(table), contentType]
-  if (type === json) return [encodeJson(table), contentType]
+  if (type === form) return [encodeArguments(table, memory), contentType]
+  if (type === json) return [encodeJson(table, memory), contentType]
   if (type !== multipart) throw new LuaFault(`unsupported content type ${contentType}`)
   const complete = contentType.includes('boundary=') ? contentType : `${multipart}; boundary=${boundary}`
   return [encodeMultipart(table, complete), complete]

@@ -42,7 +42,7 @@ export const kongResponse: LuaLibrary<PdkContext> = {
     set_raw_body(context, body) {
       Object.assign(pieceOf(context), { bytes: text(body, 'body'), isLast: true, collected: '' })
     },
-    exit: during(beforeHead, exit),
+    exit,
     error: fail,
   },
   internals: { headers: during(withResponse, (state) => tableOfFields(responseFieldsOf(state))) },
@@ -93,12 +93,13 @@ function putAll(fields: Fields, headers: LuaValue): void {
   for (const field of fieldsArgument(headers)) fields.put(...field)
 }
 
-function exit({ response }: RequestState, code: LuaValue, body: LuaValue, headers: LuaValue): typeof endCall {
+function exit(context: PdkContext, code: LuaValue, body: LuaValue, headers: LuaValue): typeof endCall {
+  const { response } = context.stateIn(beforeHead)
   const status = statusCode(code)
   const isTable = body instanceof LuaTable
   if (!isTable && body !== undefined && typeof body !== 'string')
     throw new LuaFault('body must be a nil, string or table')
-  const bytes = isTable ? encodeJson(body) : (body ?? '')
+  const bytes = isTable ? encodeJson(body, context.host.memory) : (body ?? '')
   if (isTable) response.put('Content-Type', [jsonType])
   if (headers !== undefined) putAll(response, headers)
   const message = isTable ? body.get('message') : bytes
@@ -109,7 +110,7 @@ function exit({ response }: RequestState, code: LuaValue, body: LuaValue, header
 function fail(context: PdkContext, code: LuaValue, message: LuaValue, headers: LuaValue): typeof endCall {
   const { response } = context.stateIn(beforeHead)
   const status = statusCode(code, 400)
-  const given = message instanceof LuaTable ? encodeJson(message) : message
+  const given = message instanceof LuaTable ? encodeJson(message, context.host.memory) : message
   if (given !== undefined && typeof given !== 'string')
     throw new LuaFault('message must be a nil, a string or a table')
   if (headers !== undefined) putAll(response, headers)

@@ -82,7 +82,8 @@ export const kongServiceRequest: LuaLibrary<PdkContext> = {
     set_path: during(beforeUpstream, setPath),
     set_method: during(beforeUpstream, setMethod),
     set_raw_query: during(beforeUpstream, (state, query) => setQuery(state, text(query, 'query'))),
-    set_query: during(beforeUpstream, (state, table) => setQuery(state, encodeArguments(table))),
+    set_query: (context, table) =>
+      setQuery(context.stateIn(beforeUpstream), encodeArguments(table, context.host.memory)),
     clear_query_arg: during(beforeUpstream, ({ request }, name) => {
       request.query = withoutParameter(request.query, toText(text(name, 'query argument name')))
     }),
@@ -104,7 +105,7 @@ export const kongServiceRequest: LuaLibrary<PdkContext> = {
           undefined,
           'content type was neither explicitly given as an argument or received as a header',
         )
-      const [body, contentType] = encodeBody(table, given, context.host.random.hex(16))
+      const [body, contentType] = encodeBody(table, given, context.host.random.hex(16), context.host.memory)
       state.setBody(body)
       state.fields.put(...fieldArgument('Content-Type', contentType))
       return true

@@ -5,7 +5,7 @@ import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts
 import { type LuaValue, stringArgument } from '../runtime/values.ts'
 import { unescapeComponent } from '../strings.ts'
 import type { PdkContext, PdkFunction } from './context.ts'
-import { encodeArguments, escapeComponent, percentEncode, readArguments } from './uri-coding.ts'
+import { encodeArguments, escapeBytes, readArguments, unsafeInComponent, unsafeInUri } from './uri-coding.ts'
 
 /**
  * Defines a function whose first argument is a string. As in nginx, nil counts as an empty string, and a
@@ -32,11 +32,11 @@ export const ngxCoding: LuaLibrary<PdkContext> = {
       return omitsPadding ? encoded.replaceAll('=', '') : encoded
     }),
     decode_base64: (_, text) => decodeBase64(stringArgument(text, 1, 'decode_base64'), /^[A-Za-z\d+/]*$/),
-    ...stringFunction('escape_uri', (bytes, type) =>
-      type === 0 ? bytes.replace(/[^!-~]|[#%?]/g, percentEncode) : escapeComponent(bytes),
+    ...stringFunction('escape_uri', (bytes, type, { host }) =>
+      escapeBytes(bytes, type === 0 ? unsafeInUri : unsafeInComponent, host.memory),
     ),
     ...stringFunction('unescape_uri', unescapeComponent),
-    encode_args: (_, table) => encodeArguments(table),
+    encode_args: ({ host }, table) => encodeArguments(table, host.memory),
     ...stringFunction('decode_args', (bytes, limit, { host }) => readArguments(bytes, limit, host.memory)),
     ...stringFunction('md5', (bytes) => digestOf('md5', bytes).toString('hex')),
     ...stringFunction('md5_bin', (bytes) => digestOf('md5', bytes)),

@@ -194,8 +194,11 @@ function search(
  * Replaces each byte that is not UTF-8 by one control character, so that the offsets of a match stay right.
  */
 function withoutInvalidBytes(bytes: string): string {
-  if (isUtf8(Buffer.from(bytes, 'latin1'))) return bytes
-  return bytes.replace(multibyte, (found) => (found.length > 1 ? found : '\x1a'))
+  const buffer = Buffer.from(bytes, 'latin1')
+  if (isUtf8(buffer)) return bytes
+  // A global `replace` would keep all its matches until it returns.
+  for (const { 0: found, index } of bytes.matchAll(multibyte)) if (found.length === 1) buffer[index] = 0x1a
+  return buffer.toString('latin1')
 }
 
 function capturesOf(program: RE2JS, bytes: string, groups: Match['groups']): Match['captures'] {

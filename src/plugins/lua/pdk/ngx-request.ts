@@ -43,12 +43,13 @@ export const ngxReq: LuaLibrary<PdkContext> = {
     clear_header: during(withRequest, ({ fields }, name) => assignField(fields, name, undefined)),
     // Troop has neither subrequests nor internal redirects.
     is_internal: () => false,
-    set_uri_args: during(beforeUpstream, (state, query) =>
+    set_uri_args: (context, query) =>
       setQuery(
-        state,
-        query instanceof LuaTable ? encodeArguments(query) : stringArgument(query, 1, 'set_uri_args'),
+        context.stateIn(beforeUpstream),
+        query instanceof LuaTable
+          ? encodeArguments(query, context.host.memory)
+          : stringArgument(query, 1, 'set_uri_args'),
       ),
-    ),
     read_body: (context) => {
       const state = context.stateIn(withBody)
       return context.phase === 'response' ? undefined : state.readBody().then(() => undefined)

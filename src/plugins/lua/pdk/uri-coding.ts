@@ -5,14 +5,19 @@ import { formCost } from '../../../base/parsing/text-cost.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type Results, results } from '../runtime/library.ts'
 import { checkDecodedValues, decodedValuesMax, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
-import { argumentPairs, formatNumber, replaceCharacters } from '../strings.ts'
+import { argumentPairs, formatNumber } from '../strings.ts'
+import { TextBuilder } from '../text-builder.ts'
 
 export function percentEncode(byte: string): string {
   return `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
 }
 
-export function escapeComponent(bytes: string): string {
-  return replaceCharacters(bytes, /[^\w\-.~!'()*]/g, percentEncode)
+export const unsafeInComponent = /[^\w\-.~!'()*]/g
+export const unsafeInUri = /[^!-~]|[#%?]/g
+
+/** @throws {ParseRejected} */
+export function escapeBytes(bytes: string, unsafe: RegExp, memory: ParseMemory): string {
+  return new TextBuilder(memory).addReplaced(bytes, unsafe, percentEncode).toString()
 }
 
 /** Escapes the bytes that are not allowed in a request line. Escapes and reserved characters stay. */
@@ -59,18 +64,20 @@ export function groupArguments(pairs: Iterable<readonly [string, Argument]>): Ar
   return grouped
 }
 
-/** Sorts the encoded pairs, as Kong's PDK does (kong/pdk/service/request.lua). */
-export function encodeArguments(table: LuaValue): string {
+/**
+ * Sorts the encoded pairs, as Kong's PDK does (kong/pdk/service/request.lua).
+ * @throws {ParseRejected}
+ */
+export function encodeArguments(table: LuaValue, memory: ParseMemory): string {
   if (!(table instanceof LuaTable)) throw new LuaFault('args must be a table')
   const encoded = [...table].map(([name, value]) => {
     if (typeof name !== 'string') throw new LuaFault('arg keys must be strings')
     const values = value instanceof LuaTable ? valuesIn(value) : [value]
-    return values.flatMap((one) => encodeArgument(escapeComponent(name), one)).join('&')
+    return encodeValues(escapeBytes(name, unsafeInComponent, memory), values, memory)
   })
-  return encoded
-    .filter((text) => text !== '')
-    .sort()
-    .join('&')
+  const query = new TextBuilder(memory)
+  for (const pairs of encoded.sort()) if (pairs !== '') query.separate('&').add(pairs)
+  return query.toString()
 }
 
 /** nginx takes every value of the table, including those after a gap and those with string keys. */
@@ -79,9 +86,18 @@ function valuesIn(table: LuaTable): LuaValue[] {
   return [...table].sort(([a], [b]) => positionOf(a) - positionOf(b)).map(([, value]) => value)
 }
 
-function encodeArgument(name: string, value: LuaValue): string[] {
-  if (typeof value === 'boolean') return value ? [name] : []
-  if (typeof value === 'number') return [`${name}=${escapeComponent(formatNumber(value))}`]
-  if (typeof value === 'string') return [`${name}=${escapeComponent(value)}`]
+function encodeValues(name: string, values: readonly LuaValue[], memory: ParseMemory): string {
+  const pairs = new TextBuilder(memory)
+  for (const value of values) {
+    if (value === false) continue
+    pairs.separate('&').add(name)
+    if (value !== true) pairs.add('=').addReplaced(argumentText(value), unsafeInComponent, percentEncode)
+  }
+  return pairs.toString()
+}
+
+function argumentText(value: LuaValue): string {
+  if (typeof value === 'number') return formatNumber(value)
+  if (typeof value === 'string') return value
   throw new LuaFault(`attempt to use ${typeOf(value)} as query arg value`)
 }

@@ -25,7 +25,6 @@ export interface CApi {
   lua_gettop(L: Thread): number
   lua_isyieldable(L: Thread): number
   lua_newthread(L: Thread): Thread
-  lua_newuserdatauv(L: Thread, bytes: number, values: number): number
   lua_next(L: Thread, index: number): number
   lua_pcallk(L: Thread, args: number, results: number, handler: 0, context: 0, continuation: 0): number
   lua_pushboolean(L: Thread, value: number): void
@@ -98,7 +97,7 @@ export interface Callbacks {
 }
 
 const pageBytes = 65_536
-/** Strings up to this size are passed to Lua through a shared scratch buffer, without an allocation. */
+/** Strings up to this size are passed to Lua through a shared scratch buffer. */
 const scratchBytes = 16_384
 const countMask = 8
 /**
@@ -149,18 +148,25 @@ export class LuaInstance {
     return this.bytes.readInt32LE(this.output)
   }
 
+  stringLength(L: Thread, index: number): number {
+    this.api.lua_tolstring(L, index, this.output)
+    return this.readOutput()
+  }
+
   readString(L: Thread, index: number): string {
     const start = this.api.lua_tolstring(L, index, this.output)
     return this.bytes.toString('latin1', start, start + this.readOutput())
   }
 
   pushString(L: Thread, value: string | Uint8Array): void {
-    const isLong = value.length > scratchBytes
-    const start = isLong ? this.api.lua_newuserdatauv(L, value.length, 0) : this.#scratch
-    if (typeof value === 'string') this.bytes.write(value, start, 'latin1')
-    else this.bytes.set(value, start)
-    this.api.lua_pushlstring(L, start, value.length)
-    if (isLong) this.#keepTop(L, 1)
+    if (value.length > scratchBytes) {
+      // Lua does not intern a long string, so it can be created from any bytes and then overwritten. That
+      // saves a second copy in a memory that never shrinks.
+      this.#write(value, this.api.lua_pushlstring(L, 0, value.length))
+      return
+    }
+    this.#write(value, this.#scratch)
+    this.api.lua_pushlstring(L, this.#scratch, value.length)
   }
 
   /** Pushes a function that calls `Callbacks.call` with this id. */
@@ -206,6 +212,11 @@ export class LuaInstance {
       source: this.bytes.toString('utf8', start, end),
       line: this.bytes.readInt32LE(record + debugRecord.line),
     }
+  }
+
+  #write(value: string | Uint8Array, start: number): void {
+    if (typeof value === 'string') this.bytes.write(value, start, 'latin1')
+    else this.bytes.set(value, start)
   }
 
   /** Removes values from below the top of the stack. */

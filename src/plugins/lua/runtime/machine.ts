@@ -49,6 +49,8 @@ const Suspension = { wait: 0, relay: 1 } as const
 export class Machine<Context> {
   readonly instance: LuaInstance
   readonly stack: Stack
+  /** The node's budget for the copies that lie outside of Lua's own memory. */
+  readonly memory: ParseMemory
   /** True after a failure that may have left Lua's state inconsistent. */
   broken = false
   readonly #bounds: LuaBounds
@@ -63,6 +65,7 @@ export class Machine<Context> {
 
   /** @param afterOutOfMemory  called after a call during which the memory could not grow */
   constructor(bounds: LuaBounds, afterOutOfMemory: () => void, memory?: ParseMemory) {
+    this.memory = memory
     this.#bounds = bounds
     this.#afterOutOfMemory = afterOutOfMemory
     this.instance = new LuaInstance(bounds.memoryBytes, {

@@ -1,5 +1,7 @@
 // The pattern-matching functions of the string library. They read their arguments directly from Lua's memory,
 // because a loop over the matches of a long string would otherwise copy that string in every iteration.
+import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
+import { TextBuilder } from '../text-builder.ts'
 import type { Budget } from './budget.ts'
 import { type LuaInstance, type Thread, Type, typeNames } from './c-api.ts'
 import { LuaFault } from './errors.ts'
@@ -13,7 +15,7 @@ const specials = new Set(Buffer.from('^$*+?.([%-'))
 const instructionsPerSearch = 10
 const bytesPerInstruction = 4
 
-export function patternFunctions(instance: LuaInstance): Record<string, NativeFunction> {
+export function patternFunctions(instance: LuaInstance, memory: ParseMemory): Record<string, NativeFunction> {
   const native = (name: string, run: (search: Search) => number): NativeFunction => {
     return (L, budget) => run(new Search(instance, L, budget, name))
   }
@@ -21,7 +23,7 @@ export function patternFunctions(instance: LuaInstance): Record<string, NativeFu
     find: native('find', (search) => search.find()),
     match: native('match', (search) => search.match()),
     next_match: native('gmatch', (search) => search.nextMatch()),
-    replace: native('gsub', (search) => search.replace()),
+    replace: native('gsub', (search) => search.replace(memory)),
   }
 }
 
@@ -76,22 +78,24 @@ class Search {
   }
 
   /** `string.gsub(subject, pattern, replacement, limit)`, where the replacement is a string. */
-  replace(): number {
+  replace(memory: ParseMemory): number {
     const template = this.#readString(this.#spanAt(3))
     const isAnchored = this.#isAnchored()
     const limit = Math.min(this.#integerAt(4) ?? Infinity, isAnchored ? 1 : Infinity)
-    let [text, count, copied, from] = ['', 0, this.#subject.start, this.#subject.start]
+    const text = new TextBuilder(memory)
+    let [count, copied, from] = [0, this.#subject.start, this.#subject.start]
     while (count < limit) {
       const found = this.#search(from, isAnchored)
       if (found === undefined) break
       const replacement = this.#expand(template, found)
       this.#budget.spend(instructionsPerSearch + replacement.length / bytesPerInstruction)
-      text += this.#readString({ start: copied, end: found.start }) + replacement
+      text.add(this.#readString({ start: copied, end: found.start })).add(replacement)
       count++
       copied = found.end
       from = Math.max(found.end, found.start + 1)
     }
-    this.#instance.pushString(this.#L, text + this.#readString({ start: copied, end: this.#subject.end }))
+    text.add(this.#readString({ start: copied, end: this.#subject.end }))
+    this.#instance.pushString(this.#L, text.toString())
     this.#instance.api.lua_pushnumber(this.#L, count)
     return 2
   }

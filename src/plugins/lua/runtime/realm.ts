@@ -112,7 +112,7 @@ export class Realm<Context> {
   #core(snippets: () => Realm<Context>): Record<string, HostValue> {
     const machine = this.#machine
     const natives = {
-      ...patternFunctions(machine.instance),
+      ...patternFunctions(machine.instance, machine.memory),
       relay: (L: Thread) => machine.relay(L),
       where: (L: Thread) => machine.stack.pushAll(L, [machine.where(L)]),
     }

@@ -24,6 +24,9 @@ const bytesPerInstruction = 16
  */
 const entriesPerMemoryCheck = 20_000
 const bytesPerEntry = { copied: 400, encoded: 80 }
+const stringBytesPerMemoryCheck = 2 * 2 ** 20
+/** A host function usually copies its argument once more, into a buffer or into its result. */
+const copiesOfString = { intoLua: 1, outOfLua: 2 }
 
 class Reference implements LuaRef {
   readonly type: string
@@ -53,6 +56,7 @@ export class Stack {
   readonly #unreachable = new FinalizationRegistry<number>((slot) => this.#free(slot))
   readonly #memory: ParseMemory
   #entriesCopied = 0
+  #uncheckedStringBytes = 0
 
   constructor(instance: LuaInstance, memory: ParseMemory) {
     this.#memory = memory
@@ -81,9 +85,10 @@ export class Stack {
   read(L: Thread, index: number, budget: Budget, depth = 0): LuaValue {
     switch (this.#api.lua_type(L, index)) {
       case Type.string: {
-        const text = this.#instance.readString(L, index)
-        budget.spend(text.length / bytesPerInstruction)
-        return text
+        const length = this.#instance.stringLength(L, index)
+        budget.spend(length / bytesPerInstruction)
+        this.#countString(length, copiesOfString.outOfLua, depth)
+        return this.#instance.readString(L, index)
       }
       case Type.number:
         return this.#api.lua_tonumberx(L, index, 0)
@@ -110,7 +115,7 @@ export class Stack {
 
   /** Every number becomes a float, as in LuaJIT. */
   push(L: Thread, value: HostValue, depth = 0): void {
-    if (typeof value === 'string' || value instanceof Uint8Array) this.#instance.pushString(L, value)
+    if (typeof value === 'string' || value instanceof Uint8Array) this.#pushString(L, value, depth)
     else if (value === undefined) this.#api.lua_pushnil(L)
     else if (typeof value === 'number') this.#api.lua_pushnumber(L, value)
     else if (typeof value === 'boolean') this.#api.lua_pushboolean(L, value ? 1 : 0)
@@ -151,7 +156,7 @@ export class Stack {
       this.#api.lua_rawgeti(L, index, 1n)
       return this.popReference(L)
     }
-    if (depth === 0) this.#entriesCopied = 0
+    if (depth === 0) this.#beginCopy()
     const table = new LuaTable()
     table.markedAsArray = metatable === this.#addresses.arrayMetatable
     this.#api.lua_pushnil(L)
@@ -163,6 +168,19 @@ export class Stack {
       this.#api.lua_settop(L, key)
     }
     return table
+  }
+
+  #beginCopy(): void {
+    this.#entriesCopied = 0
+    this.#uncheckedStringBytes = 0
+  }
+
+  #countString(length: number, copies: number, depth: number): void {
+    if (depth === 0) this.#beginCopy()
+    this.#uncheckedStringBytes += length
+    if (this.#uncheckedStringBytes < stringBytesPerMemoryCheck) return
+    checkMemory(this.#memory, this.#uncheckedStringBytes * copies)
+    this.#uncheckedStringBytes = 0
   }
 
   /** @param laterBytes  the memory that each entry of this copy will need once the copy is complete */
@@ -178,6 +196,11 @@ export class Stack {
     return address
   }
 
+  #pushString(L: Thread, value: string | Uint8Array, depth: number): void {
+    this.#countString(value.length, copiesOfString.intoLua, depth)
+    this.#instance.pushString(L, value)
+  }
+
   #pushReference(L: Thread, { owner, slot }: Reference): void {
     assert(owner === this && slot !== undefined, 'the reference is released, or belongs to another runtime')
     this.#api.lua_rawgeti(L, registryIndex, slot)
@@ -185,7 +208,7 @@ export class Stack {
 
   #pushTable(L: Thread, table: object, depth: number): void {
     if (depth >= depthMax) throw new LuaFault(`a value is nested more than ${depthMax} deep`)
-    if (depth === 0) this.#entriesCopied = 0
+    if (depth === 0) this.#beginCopy()
     this.reserve(L, 4)
     if (Array.isArray(table)) {
       this.#api.lua_createtable(L, table.length, 0)

@@ -109,6 +109,44 @@ describe('a body that does not fit into memory', () => {
       await expectRejected(body)
     })
 
+  /** No copy of these arguments is large enough for a memory check, but each result is. */
+  const growingCalls = {
+    'cjson.encode': 'require("cjson").encode, text',
+    'kong.service.request.set_body in JSON':
+      'kong.service.request.set_body, { a = text }, "application/json"',
+    'kong.service.request.set_body in a form':
+      'kong.service.request.set_body, { a = text }, "application/x-www-form-urlencoded"',
+    'ngx.encode_args': 'ngx.encode_args, { a = { text } }',
+    'ngx.escape_uri': 'ngx.escape_uri, text',
+    'ngx.escape_uri for a whole URI': 'ngx.escape_uri, text, 0',
+    'socket.url.escape': 'require("socket.url").escape, text',
+    'socket.url.unescape': 'require("socket.url").unescape, ("%01"):rep(100000)',
+    'string.gsub': 'string.gsub, text:rep(3), "^.", "a"',
+  }
+  for (const [name, call] of Object.entries(growingCalls))
+    it(`is rejected while the result of ${name} grows`, async () => {
+      await lua.add('pre-function', { access: [`local text = ("\\1"):rep(1000000) pcall(${call})`] })
+      await expectRejected(small)
+    })
+
+  for (const call of ['exit', 'error'])
+    it(`is rejected while the body of kong.response.${call} grows`, async () => {
+      const access = [`kong.response.${call}(400, { a = ("\\1"):rep(1000000) })`]
+      await lua.add('pre-function', { access })
+      expect(await statusesOf(small)).to.deep.equal([413, 503, 400])
+    })
+
+  const copies = {
+    'a long string leaves': 'pcall(ngx.md5, ("a"):rep(3000000))',
+    'many strings in a table leave': 'local s = ("a"):rep(500000) pcall(kong.log.debug, { s, s, s, s, s })',
+    'a long string enters': 'pcall(ngx.encode_base64, ("a"):rep(2000000))',
+  }
+  for (const [name, code] of Object.entries(copies))
+    it(`is rejected before ${name} Lua`, async () => {
+      await lua.add('pre-function', { access: [code] })
+      await expectRejected(small)
+    })
+
   const promptPlugins: Record<string, (url: string) => JsonObject> = {
     'ai-prompt-guard': () => ({ deny_patterns: ['forbidden'] }),
     'ai-prompt-decorator': () => ({ prompts: { prepend: [{ role: 'system', content: 'Be brief.' }] } }),
