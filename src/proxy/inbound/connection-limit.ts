@@ -44,10 +44,8 @@ export const lenientIdleAfterMs = 10_000
  */
 export const evictionSweepMs = 50
 
-/**
- * New connections that may wait under severe memory pressure. Each additional connection evicts the oldest.
- */
-const openingMaxUnderPressure = 256
+/** New connections that may wait under severe memory pressure. Each additional connection evicts one. */
+export const openingMaxUnderPressure = 256
 
 export class ConnectionLimit {
   /** Bounds the connections that have an admitted request. */
@@ -160,14 +158,14 @@ export class ConnectionLimit {
     const { opening, idle, lingering } = this.#slots
     const longestIdle = opening.oldestSince < idle.oldestSince ? opening : idle
     if (lingering.oldestSince <= now) this.#evict(lingering)
-    else if (longestIdle.oldestSince <= now - idleMsMin) this.#evict(longestIdle)
+    else if (longestIdle.oldestSince <= now - idleMsMin) this.#evictIfSilent(longestIdle)
     else return false
     return true
   }
 
   /**
    * Closes a connection whose request may be in flight. In a flood of new connections, the oldest of the new
-   * connections are evicted.
+   * connections are evicted, and the silent ones first.
    */
   #evictEarly(reserve: number): void {
     const { opening, idle } = this.#slots
@@ -175,16 +173,15 @@ export class ConnectionLimit {
       this.#evict(idle)
       return
     }
-    const slot = opening.oldest as ConnectionSlot
+    const slot = opening.oldestSilent ?? (opening.oldest as ConnectionSlot)
     this.#logRejection(slot.occupant.peer)
     slot.evict()
   }
 
-  /** Under critical memory pressure, a request can wait unread for seconds. Its connection is not idle. */
-  #evictIfSilent(idle: SlotQueue): void {
-    const slot = idle.oldest as ConnectionSlot
-    if (slot.occupant.activity === undefined && slot.occupant.hasUnreadInput) slot.markIdle()
-    else this.#evict(idle)
+  #evictIfSilent(queue: SlotQueue): void {
+    const slot = queue.oldest as ConnectionSlot
+    if (slot.hasUnreadRequest) slot.requeue()
+    else this.#evict(queue)
   }
 
   #evict(queue: SlotQueue): void {

@@ -45,6 +45,16 @@ export class ConnectionSlot {
     this.markOpening()
   }
 
+  /** Under critical memory pressure, a request can wait unread for seconds. Its connection is not idle. */
+  get hasUnreadRequest(): boolean {
+    return this.occupant.activity === undefined && this.occupant.hasUnreadInput === true
+  }
+
+  /** Moves the slot to the end of its queue. */
+  requeue(): void {
+    this.#moveTo(this.#queue)
+  }
+
   markOpening(): void {
     this.#moveTo(this.#slots.opening)
   }
@@ -84,6 +94,9 @@ export class ConnectionSlot {
   }
 }
 
+/** The search for a silent connection ends after this many slots, since each costs a system call. */
+const searchedSlotsMax = 32
+
 /** A linked list, since each request moves its slot twice and a Set would allocate for that. */
 export class SlotQueue {
   size = 0
@@ -93,6 +106,14 @@ export class SlotQueue {
   /** Infinity if the queue is empty. */
   get oldestSince(): number {
     return this.oldest?.since ?? Number.POSITIVE_INFINITY
+  }
+
+  /** The oldest slot without an unread request. The newest slot does not count, since it has just joined. */
+  get oldestSilent(): ConnectionSlot | undefined {
+    let slot = this.oldest
+    for (let searched = 0; slot?.newer && searched < searchedSlotsMax; searched++, slot = slot.newer)
+      if (!slot.hasUnreadRequest) return slot
+    return undefined
   }
 
   append(slot: ConnectionSlot): void {

@@ -7,7 +7,12 @@ import { loadLibc } from '../../../src/base/libc.ts'
 import { unreadBytes } from '../../../src/base/node-internals/socket-buffers.ts'
 import { continueReads, suspendReads } from '../../../src/base/node-internals/suspended-reads.ts'
 import { Pressure } from '../../../src/base/threads/memory-pressure.ts'
-import { evictionSweepMs, idleAfterMs } from '../../../src/proxy/inbound/connection-limit.ts'
+import {
+  evictionSweepMs,
+  idleAfterMs,
+  lenientIdleAfterMs,
+  openingMaxUnderPressure,
+} from '../../../src/proxy/inbound/connection-limit.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { ScriptedMemory, usedMbOf } from '../../support/base/scripted-memory.ts'
@@ -57,6 +62,63 @@ describe('connections with incomplete request heads', () => {
     expect(new ProxyCounters(gateway.counters).get('evicted')).to.equal(0)
     continueReads(accepted)
     expect(String(await once(socket, 'data'))).to.match(/^HTTP\/1.1 404/)
+  })
+
+  describe('that are new, and whose request the worker has not read', () => {
+    let others: Socket[]
+
+    beforeEach(async function () {
+      others = []
+      if (!loadLibc()) skipWithout(this, 'glibc')
+      socket.destroy()
+      await until(() => memory.sockets.size === 0)
+      socket = await connectUnread()
+      memory.isFilledBy = (taken) => taken > 0
+      memory.enter('critical')
+    })
+    afterEach(() => {
+      for (const other of others) other.destroy()
+    })
+
+    const evictedByFlood = () => others.filter((other) => other.destroyed).length
+
+    async function connectAccepted(): Promise<[client: Socket, accepted: Socket]> {
+      const known = new Set(memory.sockets)
+      const client = (await connect(gateway.port)).on('error', () => {}).resume()
+      await until(() => memory.sockets.difference(known).size > 0)
+      return [client, [...memory.sockets.difference(known)][0] as Socket]
+    }
+
+    async function connectUnread(): Promise<Socket> {
+      const [client, accepted] = await connectAccepted()
+      suspendReads(accepted)
+      client.write('GET / HTTP/1.1\r\nHost: test\r\n\r\n')
+      await until(() => unreadBytes(accepted) > 0)
+      return client
+    }
+
+    async function expectResponse(): Promise<void> {
+      expect(socket.destroyed, 'the connection was closed').to.equal(false)
+      for (const accepted of memory.sockets) continueReads(accepted)
+      expect(String(await once(socket, 'data'))).to.match(/^HTTP\/1.1 404/)
+    }
+
+    it('outlast a flood of silent connections', async () => {
+      for (let i = 0; i < openingMaxUnderPressure + 10; i++) others.push((await connectAccepted())[0])
+      await until(() => evictedByFlood() >= 10)
+      await expectResponse()
+    })
+
+    it('are limited all the same if no connection is silent', async () => {
+      for (let i = 0; i < openingMaxUnderPressure + 10; i++) others.push(await connectUnread())
+      await until(() => memory.sockets.size === openingMaxUnderPressure)
+    })
+
+    it('do not count as idle', async () => {
+      for (let ms = 0; ms < lenientIdleAfterMs + 1000; ms += evictionSweepMs) clock.advance(evictionSweepMs)
+      expect(new ProxyCounters(gateway.counters).get('evicted')).to.equal(0)
+      await expectResponse()
+    })
   })
 
   for (const [stage, evicted] of [
