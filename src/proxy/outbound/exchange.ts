@@ -121,6 +121,10 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     return this.#body === undefined && isIdempotent(this.#request.method)
   }
 
+  get holdsUpload(): boolean {
+    return this.#body?.isBackedUp === true
+  }
+
   get service(): object | undefined {
     return this.#request.upstream.service
   }

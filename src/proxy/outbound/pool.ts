@@ -26,6 +26,8 @@ export interface ConnectionWaiter {
   readonly isUpgrade: boolean
   /** True if the request may be sent again when the upstream closes the connection without a response. */
   readonly isRepeatable: boolean
+  /** True if the request's body takes more memory while it waits than a connection would. */
+  readonly holdsUpload: boolean
   /** The same object for all requests of a service. */
   readonly service: object | undefined
   /** The request's earlier failed attempts. Undefined for the first attempt. */
@@ -56,6 +58,9 @@ export interface PoolOptions extends Endpoint {
 
 const idleSocketsMax = 256
 const idleSocketsMaxUnderPressure = 32
+
+/** While this many connections cannot send, the upstream is too slow for further ones to free any memory. */
+const blockedUploadsMax = 32
 
 /** Time for a spare connection to open. */
 const spareConnectMs = 5000
@@ -95,8 +100,8 @@ export class Pool implements ConnectionOwner {
   #sweptAt = 0
   /** The `answerCount` of the rotation when the connections were last compared with its addresses. */
   #answerCount = 0
-  /** The services whose waiting requests get no new connections, because memory is low. */
-  #throttledServices: ReadonlySet<ConnectionWaiter['service']> | undefined
+  /** The result of `#findThrottled` at the last sweep. */
+  #throttled: ReadonlySet<ConnectionWaiter> | undefined
 
   constructor(options: PoolOptions) {
     const { memory, clock } = options
@@ -164,11 +169,9 @@ export class Pool implements ConnectionOwner {
     return this.#connections.size >= this.#options.socketsMax
   }
 
-  /**
-   * True if the last sweep found that the waiter's service gets no new connections, because memory is low.
-   */
-  isThrottled({ service }: ConnectionWaiter): boolean {
-    return this.#throttledServices?.has(service) === true
+  /** True if the last sweep found that the waiter gets no new connection, because memory is low. */
+  isThrottled(waiter: ConnectionWaiter): boolean {
+    return this.#throttled?.has(waiter) === true
   }
 
   /** True if new connections would take the memory that running transfers need. */
@@ -196,19 +199,24 @@ export class Pool implements ConnectionOwner {
    * address. When memory is exhausted, a long backlog gets no connections at all.
    */
   get #waitersOfSmallServicesFirst(): ConnectionWaiter[] {
-    const throttled = this.#findThrottledServices()
-    const waiters = [...this.#waiters].filter(({ service }) => !throttled?.has(service))
+    const throttled = this.#findThrottled()
+    const waiters = [...this.#waiters].filter((waiter) => !throttled?.has(waiter))
     return [...Map.groupBy(waiters, ({ service }) => service).values()]
       .sort((a, b) => a.length - b.length)
       .flat()
   }
 
-  /** Returns the services with a backlog that is too long for the memory that is left. */
-  #findThrottledServices(): Set<ConnectionWaiter['service']> | undefined {
+  /**
+   * Returns the waiters in backlogs that are too long for the memory that is left. Uploads are exempt while
+   * the upstream reads them, since only a connection frees their memory.
+   */
+  #findThrottled(): Set<ConnectionWaiter> | undefined {
     if (this.#waiters.size === 0 || !this.#lacksMemory) return undefined
-    const backlogs = [...Map.groupBy(this.#waiters, ({ service }) => service)]
-    const long = backlogs.filter(([, { length }]) => !this.#options.memory.admits(this.openRequests, length))
-    return new Set(long.map(([service]) => service))
+    const backlogs = [...Map.groupBy(this.#waiters, ({ service }) => service).values()]
+    const long = backlogs.filter(({ length }) => !this.#options.memory.admits(this.openRequests, length))
+    const blocked = [...this.#connections].filter(({ isOpen, needsDrain }) => !isOpen || needsDrain)
+    const readsUploads = blocked.length < blockedUploadsMax
+    return new Set(long.flat().filter(({ holdsUpload }) => !(readsUploads && holdsUpload)))
   }
 
   /** Ends the wait of a request that no longer needs a connection. */
@@ -228,7 +236,7 @@ export class Pool implements ConnectionOwner {
   /** Applies all timeouts. One timer for all pools calls it: a timer for each request would cost more. */
   sweep(now: number): void {
     for (const connection of this.#connections) connection.checkTimeouts(now)
-    this.#throttledServices = this.#findThrottledServices()
+    this.#throttled = this.#findThrottled()
     for (const waiter of this.#waiters) waiter.checkTimeouts(now)
     // No event signals the end of the memory pressure that has throttled a backlog.
     this.#openForWaiters()

@@ -30,6 +30,9 @@ interface Replay {
   isRunning: boolean
 }
 
+/** The smallest high-water mark of an HTTP/1.1 body. An upstream connection takes about as much memory. */
+const backedUpBytes = 16 * 1024
+
 export class RequestBody {
   /** Content-Length. Undefined without one, and for a body that arrived as a single string. */
   readonly declaredBytes: number | undefined
@@ -100,6 +103,11 @@ export class RequestBody {
   /** True once as many bytes have arrived as Content-Length declares, whether they were read or not. */
   get hasDeclaredBytes(): boolean {
     return this.#bytes + this.#source.readableLength >= (this.declaredBytes ?? Infinity)
+  }
+
+  /** True if unread bytes pile up in memory, where the body budget does not count them. */
+  get isBackedUp(): boolean {
+    return !this.#isReceived && this.#source.readableLength >= backedUpBytes
   }
 
   /** How long the gateway has been waiting for the client's next byte. */

@@ -1,5 +1,7 @@
 // Requests that wait for a connection to their service while the node is low on memory.
+import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { sweepMs } from '../../../../src/base/threads/memory-budget.ts'
 import { standstillMs } from '../../../../src/proxy/http/body-queue.ts'
@@ -18,6 +20,7 @@ async function startBacklog(
   releases: AsyncDisposableStack,
   requests = 80,
   services = 1,
+  body?: Buffer,
 ) {
   const clock = new ManualClock()
   const memory = new ScriptedMemory(clock)
@@ -25,18 +28,24 @@ async function startBacklog(
   const gateway = await new TestGateway({ lane: way.lane, clock, memory }).start()
   releases.defer(async () => void (await Promise.all([gateway.stop(), clock.advance(1000)])))
   const running: ServerResponse[] = []
-  upstream.answer = (_request, response) => void running.push(response)
-  for (let i = 0; i < services; i++) route.forward(gateway, { path: `/${i}/`, url: upstream.url })
+  upstream.answer = (request, response) => request.resume().on('end', () => running.push(response))
+  for (let i = 0; i < services; i++)
+    route.forward(gateway, { path: `/${i}/`, url: upstream.url, streamsBodies: true })
 
   // The memory budget has just become full, so all requests are admitted, but only eight connections open.
   memory.enter('high')
   const statuses: number[] = []
   const asked = Array.from({ length: requests }, async (_, i) =>
-    statuses.push((await way.ask(gateway, `/${i % services}/`)).status),
+    statuses.push((await way.ask(gateway, `/${i % services}/`, body && { method: 'POST', body })).status),
   )
   await until(() => new ProxyCounters(gateway.counters).get('open') === requests && running.length === 8)
+  if (body) await untilUploading(memory, requests)
   memory.enter('severe')
   return { clock, memory, upstream, running, statuses, asked }
+}
+
+function untilUploading({ sockets }: ScriptedMemory, clients: number) {
+  return until(() => [...sockets].filter(({ bytesRead }) => bytesRead > 20_000).length === clients)
 }
 
 forEachProtocol('a backlog of requests under severe memory pressure', (way) => {
@@ -65,6 +74,64 @@ forEachProtocol('a backlog of requests under severe memory pressure', (way) => {
     for (const response of running) response.end()
     await Promise.all(asked)
     expect([...new Set(statuses)]).to.deep.equal([200])
+  })
+})
+
+describe('a backlog of uploads under severe memory pressure', () => {
+  const upload = Buffer.alloc(200_000)
+
+  for (const parserPath of ['fast', 'ordinary'] as const)
+    it(`gets connections in turn, since that frees its memory (${parserPath} parser path)`, async () => {
+      await using releases = new AsyncDisposableStack()
+      const { clock, running, statuses, asked } = await startBacklog(
+        http1(parserPath),
+        releases,
+        200,
+        1,
+        upload,
+      )
+      while (running.length + statuses.length < 200) {
+        const expected = running.length + statuses.length + 8
+        clock.advance(sweepMs)
+        await until(() => running.length + statuses.length >= expected)
+      }
+
+      for (const response of running) response.end()
+      await Promise.all(asked)
+      expect([...new Set(statuses)]).to.deep.equal([200])
+    })
+
+  it('gets 503 if the upstream does not accept the uploads', async () => {
+    await using releases = new AsyncDisposableStack()
+    const clock = new ManualClock()
+    const memory = new ScriptedMemory(clock)
+    const accepted: Socket[] = []
+    // It never completes a TLS handshake.
+    const silent = createServer((socket) => accepted.push(socket.on('error', () => {})))
+    await once(silent.listen(0, '127.0.0.1'), 'listening')
+    releases.defer(() => void silent.close())
+    const gateway = await new TestGateway({ clock, memory }).start()
+    releases.defer(async () => void (await Promise.all([gateway.stop(), clock.advance(1000)])))
+    releases.defer(() => {
+      for (const socket of accepted) socket.destroy()
+    })
+    const url = `https://127.0.0.1:${(silent.address() as AddressInfo).port}`
+    route.forward(gateway, { path: '/', url, streamsBodies: true })
+
+    memory.enter('high')
+    const statuses: number[] = []
+    for (let i = 0; i < 100; i++)
+      http1('fast')
+        .ask(gateway, '/', { method: 'POST', body: upload })
+        .then(
+          ({ status }) => statuses.push(status),
+          () => {},
+        )
+    await untilUploading(memory, 100)
+    memory.enter('severe')
+    for (let ms = 0; ms < 1.5 * standstillMs; ms += sweepMs) clock.advance(sweepMs)
+    await until(() => accepted.length + statuses.length === 100)
+    expect([accepted.length, [...new Set(statuses)]]).to.deep.equal([32, [503]])
   })
 })
 
