@@ -95,6 +95,8 @@ export interface MemoryBudgetOptions {
   readonly thresholdsOf: (limitBytes: number, otherBytes: number) => PressureThresholds
   readonly clock: Clock
   readonly measure: () => MemoryUse
+  /** Returns about how many of the node's requests are waiting for an upstream response. */
+  readonly awaitedResponses?: (() => number) | undefined
   readonly ledger?: MemoryLedger
   /** Collects this thread's garbage now. */
   readonly collect?: () => void
@@ -118,6 +120,9 @@ const growthBytesPerMs = 2 * 2 ** 20
 
 /** A transfer holds a chunk for its receiver, one for the disk and one from the disk. The rest is garbage. */
 const chunksPerTransfer = 4
+
+/** A response can fill the default receive buffer of its connection before the node reads any of it. */
+export const bytesPerResponse = 256 * 1024
 
 /** A connection with the first reads of a body, in the kernel and in node:tls. */
 const bytesPerNewConnection = 448 * 1024
@@ -161,6 +166,8 @@ export class MemoryBudget implements Memory {
   readonly #untrack: (this: Socket) => void
   /** The use when the node last had hardly any traffic. */
   #idleBytes = 0
+  /** The memory that the awaited responses may take at any moment, as of the last measurement. */
+  #awaitedBytes = 0
   #validUntil = 0
   #hadCapacityAt = Number.NEGATIVE_INFINITY
   /** The free memory after the last garbage collection that did not free enough. */
@@ -183,9 +190,12 @@ export class MemoryBudget implements Memory {
     this.#sweep()
   }
 
-  /** Transfers hold a few chunks each, so chunks shrink until those of all transfers fit. */
+  /**
+   * Transfers hold a few chunks each, so chunks shrink until those of all transfers fit. They shrink before a
+   * burst of responses arrives, since node:tls keeps the buffers of a connection's largest write.
+   */
   get chunkBytes(): number {
-    const freeBytes = Math.max(0, this.thresholds.critical - this.usedBytes)
+    const freeBytes = Math.max(0, this.thresholds.critical - this.usedBytes - this.#awaitedBytes)
     const share = freeBytes / chunksPerTransfer / Math.max(this.use.transfers, this.sockets.size / 2, 1)
     return share >= chunkBytesMax ? chunkBytesMax : Math.max(chunkBytesMin, 2 ** Math.floor(Math.log2(share)))
   }
@@ -316,7 +326,7 @@ export class MemoryBudget implements Memory {
   }
 
   #read(): void {
-    const { measure, thresholdsOf, clock } = this.#options
+    const { measure, thresholdsOf, awaitedResponses, clock } = this.#options
     const use = measure()
     const thresholds = thresholdsOf(
       use.limitBytes,
@@ -325,6 +335,7 @@ export class MemoryBudget implements Memory {
     const settledBytes = use.usedBytes - use.jobBytes
     this.use = use
     this.thresholds = thresholds
+    this.#awaitedBytes = (awaitedResponses?.() ?? 0) * bytesPerResponse
     this.usedBytes = settledBytes + takenByWriter(use, thresholds) + this.ledger.reservedBytes
     if (use.transfers < totalOpenMin || settledBytes < this.#idleBytes) this.#idleBytes = settledBytes
     this.pressure = pressureAt(this.usedBytes, thresholds)

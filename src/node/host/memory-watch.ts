@@ -47,7 +47,7 @@ export interface MemoryMeterOptions {
 export function startMemoryBudget(
   options: MemoryMeterOptions,
   onMeasured: (memory: MemoryBudget) => void,
-  onTracked?: MemoryBudgetOptions['onTracked'],
+  traffic: Pick<MemoryBudgetOptions, 'onTracked' | 'awaitedResponses'> = {},
 ): MemoryBudget {
   const { clock, ledger, dropCaches } = options
   const relief = new GarbageRelief({ clock, dropCaches, transfers: () => memory.sockets.size })
@@ -67,7 +67,7 @@ export function startMemoryBudget(
     },
     onDropped: () => relief.noteGarbage(),
     onMeasured: () => onMeasured(memory),
-    onTracked,
+    ...traffic,
   })
   memory.start()
   return memory

@@ -10,7 +10,7 @@ import {
   unreadBytes,
   unsentBytes,
 } from '../../base/node-internals/socket-buffers.ts'
-import { type MemoryBudget, sweepMs } from '../../base/threads/memory-budget.ts'
+import { bytesPerResponse, type MemoryBudget, sweepMs } from '../../base/threads/memory-budget.ts'
 
 /**
  * Sockets are narrowed if their buffers take this fraction of the budget, and widened again below the second.
@@ -23,9 +23,6 @@ const hysteresisBytes = 8 * 2 ** 20
 
 /** Allows about 50 MB/s within a datacenter, and 1 MB/s at a round-trip time of 50 ms. */
 const narrowBytes = 32 * 1024
-
-/** A response can fill the default receive buffer of its connection before the node reads any of it. */
-const bytesPerResponse = 256 * 1024
 
 /** A socket that has begun to queue data can soon hold this much more, even with a peer's small buffers. */
 const bytesPerQueue = 512 * 1024

@@ -25,5 +25,9 @@ export function startWorkerMemory(
     bufferLimiter.update(memory)
     readThrottle.update(memory)
   }
-  return startMemoryBudget(options, onMeasured, (socket) => bufferLimiter.add(socket))
+  return startMemoryBudget(options, onMeasured, {
+    onTracked: (socket) => bufferLimiter.add(socket),
+    // The other workers have about as many as this one.
+    awaitedResponses: () => awaitedResponses() * workers,
+  })
 }

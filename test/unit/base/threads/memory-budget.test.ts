@@ -120,6 +120,15 @@ describe('the memory budget', () => {
     expect([0, 400, 800, 100_000].map(chunkKbOf)).to.deep.equal([64, 64, 32, 16])
   })
 
+  it('shrinks chunks before the awaited responses arrive', () => {
+    const chunkKbOf = (responses: number) => {
+      const awaiting = new ScriptedMemory(clock, { awaitedResponses: () => responses })
+      awaiting.enter('none', 400)
+      return awaiting.chunkBytes / 1024
+    }
+    expect([0, 50, 200, 400].map(chunkKbOf)).to.deep.equal([64, 64, 32, 16])
+  })
+
   describe('with backlogs', () => {
     function backlogsOf(memory: ScriptedMemory, sizesMb: number[]) {
       for (const i of sizesMb.keys())
