@@ -46,7 +46,9 @@ export class LuaThread implements ThreadServices {
       log.add(entries, `the dictionary ${name || 'of kong.cache'} exceeds its size in lua.shared_dicts`)
     }
     this.dictionary = new SharedDictionary(sharedMemory, host.clock, { sizes, onEvicted })
+    const stopWatchingMemory = host.memory?.onPressure(() => this.#runtime?.releaseMemory())
     void host.retired?.then(() => {
+      stopWatchingMemory?.()
       this.#isRetired = true
       if (this.#runtime) this.#events.get(this.#runtime)?.stop()
     })

@@ -4,6 +4,7 @@
 import assert from 'node:assert'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { discardPages } from '../../../base/os/allocator.ts'
 import { once } from '../../../base/packages.ts'
 
 /** The address of a `lua_State`. */
@@ -63,6 +64,7 @@ type Exports = CApi & {
   __wasm_call_ctors(): void
   emscripten_stack_init(): void
   malloc(bytes: number): number
+  free(address: number): void
   setThrew(threw: number, value: number): void
   stackSave(): number
   stackRestore(pointer: number): void
@@ -99,6 +101,8 @@ export interface Callbacks {
 const pageBytes = 65_536
 /** Strings up to this size are passed to Lua through a shared scratch buffer. */
 const scratchBytes = 16_384
+/** Free blocks that are smaller than this keep their pages. */
+const discardedBlockBytes = 256 * 1024
 const countMask = 8
 /**
  * The size of `lua_Debug`, rounded up, and the offsets of its fields `source`, `srclen` and `currentline`.
@@ -115,6 +119,7 @@ export class LuaInstance {
   bytes: Buffer
   /** Set whenever the memory could not grow. */
   growthFailed = false
+  #mayGrow = true
   readonly #exports: Exports
   readonly #memoryBytesMax: number
   readonly #pointers: Record<'call' | 'resume' | 'hook' | 'panic', number>
@@ -161,7 +166,7 @@ export class LuaInstance {
   pushString(L: Thread, value: string | Uint8Array): void {
     if (value.length > scratchBytes) {
       // Lua does not intern a long string, so it can be created from any bytes and then overwritten. That
-      // saves a second copy in a memory that never shrinks.
+      // saves a second copy.
       this.#write(value, this.api.lua_pushlstring(L, 0, value.length))
       return
     }
@@ -214,6 +219,23 @@ export class LuaInstance {
     }
   }
 
+  /**
+   * Gives the pages of free blocks back to the system, since a WebAssembly memory cannot shrink. Only the
+   * allocator knows these blocks, so they are allocated for a moment.
+   */
+  discardFreePages(): void {
+    const blocks: number[] = []
+    this.#mayGrow = false
+    for (;;) {
+      const start = this.#exports.malloc(discardedBlockBytes)
+      if (start === 0) break
+      blocks.push(start)
+      discardPages(this.bytes.subarray(start, start + discardedBlockBytes))
+    }
+    this.#mayGrow = true
+    for (const start of blocks) this.#exports.free(start)
+  }
+
   #write(value: string | Uint8Array, start: number): void {
     if (typeof value === 'string') this.bytes.write(value, start, 'latin1')
     else this.bytes.set(value, start)
@@ -262,6 +284,7 @@ export class LuaInstance {
   }
 
   #grow(neededBytes: number): boolean {
+    if (!this.#mayGrow) return false
     if (neededBytes > this.#memoryBytesMax) {
       this.growthFailed = true
       return false

@@ -5,6 +5,7 @@ import { once } from '../../../base/packages.ts'
 import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import { defaultBounds, type LuaBounds } from './budget.ts'
 import { translate } from './compiler.ts'
+import { LuaError } from './errors.ts'
 import { Machine } from './machine.ts'
 import { prelude } from './prelude.ts'
 import { Realm, type RealmOptions } from './realm.ts'
@@ -35,6 +36,9 @@ export const liveShareMax = 0.5
  */
 const lowMemoryShare = 1 / 3
 
+/** Less growth than this since the last release does not justify a garbage collection. */
+const releasedBytesMin = 8 * 2 ** 20
+
 export class LuaRuntime<Context> {
   /** The open requests that have values here, and so keep this runtime's memory alive. */
   readonly tenants = new Set<Tenant>()
@@ -47,6 +51,7 @@ export class LuaRuntime<Context> {
   readonly #identity: LuaRef
   readonly #clock: Clock
   #lastCollection = { liveBytes: 0, atMs: 0 }
+  #liveBytesAtRelease = 0
   #isFull = false
   #isRetired = false
 
@@ -147,6 +152,24 @@ export class LuaRuntime<Context> {
     const liveBytes = this.#machine.callInternal(this.#measure, [true])[0] as number
     this.#lastCollection = { liveBytes, atMs: this.#clock.monotonic() }
     return liveBytes
+  }
+
+  /** Returns the memory that large requests have left behind to the system. No call may be running. */
+  releaseMemory(): void {
+    try {
+      if (!this.exhausted) this.#releaseIfGrown()
+    } catch (error) {
+      // Even a measurement fails in a full memory. The machine recovers from that by itself.
+      if (!(error instanceof LuaError)) throw error
+    }
+  }
+
+  #releaseIfGrown(): void {
+    const usedBytes = this.#machine.callInternal(this.#measure, [false])[0] as number
+    this.#liveBytesAtRelease = Math.min(this.#liveBytesAtRelease, usedBytes)
+    if (usedBytes - this.#liveBytesAtRelease < releasedBytesMin) return
+    this.#liveBytesAtRelease = this.collectGarbage()
+    this.#machine.instance.discardFreePages()
   }
 
   #runPrelude(): Prelude {

@@ -1,6 +1,8 @@
 import { expect } from 'chai'
+import { loadLibc } from '../../../../src/base/libc.ts'
 import { endCall, type LuaLibrary } from '../../../../src/plugins/lua/runtime/library.ts'
 import { LuaBench } from '../../../support/plugins/lua-bench.ts'
+import { skipWithout } from '../../../support/programs/program.ts'
 
 const libraries: LuaLibrary<unknown>[] = [
   {
@@ -68,6 +70,21 @@ describe('the resource limits of Lua', () => {
     const timed = new LuaBench({ bounds: { instructions: Infinity, cpuMs: 10 } })
     const { bound } = await timed.failureOf('local text = ("x"):rep(1e5) while true do text:upper() end')
     expect(bound).to.equal('time')
+  })
+
+  it('return the pages of garbage to the system, and keep the values and the limit', async function () {
+    if (!loadLibc()) skipWithout(this, 'glibc')
+    const { runtime, context } = new LuaBench({ bounds: { memoryBytes: 64 * 2 ** 20 } })
+    const held = runtime.hold({})
+    const run = (source: string) => runtime.callSync(runtime.compile(source, 'code'), [held], context)
+    run('local t = ... for i = 1, 30 do t[i], t[-i] = ("x"):rep(2^20), tostring(i):rep(9000) end')
+    run('local t = ... for i = 1, 30 do t[i] = nil end')
+    const rssBefore = process.memoryUsage.rss()
+    runtime.releaseMemory()
+    expect(rssBefore - process.memoryUsage.rss()).to.be.above(10 * 2 ** 20)
+    run('local t = ... for i = 1, 30 do assert(t[-i] == tostring(i):rep(9000)) end')
+    run('local t = ... for i = 1, 200 do t[i] = ("y"):rep(2^18) end')
+    expect(runtime.exhausted).to.equal(false)
   })
 
   it('deny memory beyond the limit, and free it for the next call', async () => {
