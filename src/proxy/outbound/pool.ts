@@ -214,7 +214,7 @@ export class Pool implements ConnectionOwner {
     if (this.#waiters.size === 0 || !this.#lacksMemory) return undefined
     const backlogs = [...Map.groupBy(this.#waiters, ({ service }) => service).values()]
     const long = backlogs.filter(({ length }) => !this.#options.memory.admits(this.openRequests, length))
-    const blocked = [...this.#connections].filter(({ isOpen, needsDrain }) => !isOpen || needsDrain)
+    const blocked = [...this.#connections].filter(({ isBlocked }) => isBlocked)
     const readsUploads = blocked.length < blockedUploadsMax
     return new Set(long.flat().filter(({ holdsUpload }) => !(readsUploads && holdsUpload)))
   }

@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import net, { type Socket } from 'node:net'
 import { readAfterFailedWrite } from '../../base/node-internals/failed-writes.ts'
+import { unsentBytes } from '../../base/node-internals/socket-buffers.ts'
 import { freeAfterWrite } from '../../base/spare-bytes.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
 import type { LoginOwner } from './connection-login.ts'
@@ -185,6 +186,11 @@ export class UpstreamConnection {
   get needsDrain(): boolean {
     const socket = this.#socket
     return socket.writableNeedDrain && socket.writableLength >= socket.writableHighWaterMark
+  }
+
+  /** True while the upstream has not taken everything that was sent. This may cost a system call. */
+  get isBlocked(): boolean {
+    return !this.isOpen || this.needsDrain || unsentBytes(this.#socket) > 0
   }
 
   pause(): void {

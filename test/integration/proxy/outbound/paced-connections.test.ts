@@ -3,12 +3,14 @@ import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { expect } from 'chai'
+import { loadLibc } from '../../../../src/base/libc.ts'
 import { sweepMs } from '../../../../src/base/threads/memory-budget.ts'
 import { standstillMs } from '../../../../src/proxy/http/body-queue.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { ScriptedMemory } from '../../../support/base/scripted-memory.ts'
+import { skipWithout } from '../../../support/programs/program.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { route } from '../../../support/proxy/models.ts'
 import { forEachProtocol, http1, type ProtocolVariant } from '../../../support/proxy/protocol-variants.ts'
@@ -79,6 +81,8 @@ forEachProtocol('a backlog of requests under severe memory pressure', (way) => {
 
 describe('a backlog of uploads under severe memory pressure', () => {
   const upload = Buffer.alloc(200_000)
+  const untilForwarded = ({ sockets }: ScriptedMemory, uploads: number) =>
+    until(() => [...sockets].filter(({ bytesWritten }) => bytesWritten > upload.length).length >= uploads)
 
   for (const parserPath of ['fast', 'ordinary'] as const)
     it(`gets connections in turn, since that frees its memory (${parserPath} parser path)`, async () => {
@@ -101,38 +105,44 @@ describe('a backlog of uploads under severe memory pressure', () => {
       expect([...new Set(statuses)]).to.deep.equal([200])
     })
 
-  it('gets 503 if the upstream does not accept the uploads', async () => {
-    await using releases = new AsyncDisposableStack()
-    const clock = new ManualClock()
-    const memory = new ScriptedMemory(clock)
-    const accepted: Socket[] = []
-    // It never completes a TLS handshake.
-    const silent = createServer((socket) => accepted.push(socket.on('error', () => {})))
-    await once(silent.listen(0, '127.0.0.1'), 'listening')
-    releases.defer(() => void silent.close())
-    const gateway = await new TestGateway({ clock, memory }).start()
-    releases.defer(async () => void (await Promise.all([gateway.stop(), clock.advance(1000)])))
-    releases.defer(() => {
-      for (const socket of accepted) socket.destroy()
-    })
-    const url = `https://127.0.0.1:${(silent.address() as AddressInfo).port}`
-    route.forward(gateway, { path: '/', url, streamsBodies: true })
+  for (const scheme of ['http', 'https'])
+    it(`gets 503 if the upstream does not read (${scheme})`, async function () {
+      if (scheme === 'http' && !loadLibc()) skipWithout(this, 'glibc')
+      await using releases = new AsyncDisposableStack()
+      const clock = new ManualClock()
+      const memory = new ScriptedMemory(clock)
+      const accepted: Socket[] = []
+      const silent = createServer({ pauseOnConnect: true }, (socket) =>
+        accepted.push(socket.on('error', () => {})),
+      )
+      await once(silent.listen(0, '127.0.0.1'), 'listening')
+      releases.defer(() => void silent.close())
+      const gateway = await new TestGateway({ clock, memory }).start()
+      releases.defer(async () => void (await Promise.all([gateway.stop(), clock.advance(1000)])))
+      releases.defer(() => {
+        for (const socket of accepted) socket.destroy()
+      })
+      const url = `${scheme}://127.0.0.1:${(silent.address() as AddressInfo).port}`
+      route.forward(gateway, { path: '/', url, streamsBodies: true })
 
-    memory.enter('high')
-    const statuses: number[] = []
-    for (let i = 0; i < 100; i++)
-      http1('fast')
-        .ask(gateway, '/', { method: 'POST', body: upload })
-        .then(
-          ({ status }) => statuses.push(status),
-          () => {},
-        )
-    await untilUploading(memory, 100)
-    memory.enter('severe')
-    for (let ms = 0; ms < 1.5 * standstillMs; ms += sweepMs) clock.advance(sweepMs)
-    await until(() => accepted.length + statuses.length === 100)
-    expect([accepted.length, [...new Set(statuses)]]).to.deep.equal([32, [503]])
-  })
+      memory.enter('high')
+      const statuses: number[] = []
+      for (let i = 0; i < 100; i++)
+        http1('fast')
+          .ask(gateway, '/', { method: 'POST', body: upload })
+          .then(
+            ({ status }) => statuses.push(status),
+            () => {},
+          )
+      await untilUploading(memory, 100)
+      memory.enter('severe')
+      for (let ms = 0; ms < 1.5 * standstillMs; ms += sweepMs) {
+        if (scheme === 'http') await untilForwarded(memory, Math.min(32, 8 + (8 * ms) / sweepMs))
+        clock.advance(sweepMs)
+      }
+      await until(() => accepted.length + statuses.length === 100)
+      expect([accepted.length, [...new Set(statuses)]]).to.deep.equal([32, [503]])
+    })
 })
 
 describe('single requests to many services under severe memory pressure', () => {
