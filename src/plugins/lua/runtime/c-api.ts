@@ -119,6 +119,7 @@ export class LuaInstance {
   bytes: Buffer
   /** Set whenever the memory could not grow. */
   growthFailed = false
+  #hasGrown = false
   #mayGrow = true
   readonly #exports: Exports
   readonly #memoryBytesMax: number
@@ -224,6 +225,8 @@ export class LuaInstance {
    * allocator knows these blocks, so they are allocated for a moment.
    */
   discardFreePages(): void {
+    // Most of the initial memory is untouched. Allocating it would leave less room for one very long string.
+    if (!this.#hasGrown) return
     const blocks: number[] = []
     this.#mayGrow = false
     for (;;) {
@@ -292,6 +295,7 @@ export class LuaInstance {
     const wantedBytes = Math.min(Math.max(neededBytes, this.bytes.length * 1.25), this.#memoryBytesMax)
     this.#exports.memory.grow(Math.ceil((wantedBytes - this.bytes.length) / pageBytes))
     this.bytes = Buffer.from(this.#exports.memory.buffer)
+    this.#hasGrown = true
     return true
   }
 

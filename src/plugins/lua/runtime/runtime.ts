@@ -157,19 +157,20 @@ export class LuaRuntime<Context> {
   /** Returns the memory that large requests have left behind to the system. No call may be running. */
   releaseMemory(): void {
     try {
-      if (!this.exhausted) this.#releaseIfGrown()
+      if (this.exhausted) return
+      this.#collectIfGrown()
+      this.#machine.instance.discardFreePages()
     } catch (error) {
       // Even a measurement fails in a full memory. The machine recovers from that by itself.
       if (!(error instanceof LuaError)) throw error
     }
   }
 
-  #releaseIfGrown(): void {
+  #collectIfGrown(): void {
     const usedBytes = this.#machine.callInternal(this.#measure, [false])[0] as number
     this.#liveBytesAtRelease = Math.min(this.#liveBytesAtRelease, usedBytes)
     if (usedBytes - this.#liveBytesAtRelease < releasedBytesMin) return
     this.#liveBytesAtRelease = this.collectGarbage()
-    this.#machine.instance.discardFreePages()
   }
 
   #runPrelude(): Prelude {

@@ -72,19 +72,28 @@ describe('the resource limits of Lua', () => {
     expect(bound).to.equal('time')
   })
 
-  it('return the pages of garbage to the system, and keep the values and the limit', async function () {
-    if (!loadLibc()) skipWithout(this, 'glibc')
+  for (const garbage of ['uncollected', 'collected'])
+    it(`return the pages of ${garbage} garbage, and keep the values and the limit`, function () {
+      if (!loadLibc()) skipWithout(this, 'glibc')
+      const { runtime, context } = new LuaBench({ bounds: { memoryBytes: 64 * 2 ** 20 } })
+      const held = runtime.hold({})
+      const run = (source: string) => runtime.callSync(runtime.compile(source, 'code'), [held], context)
+      run('local t = ... for i = 1, 30 do t[i], t[-i] = ("x"):rep(2^20), tostring(i):rep(9000) end')
+      run('local t = ... for i = 1, 30 do t[i] = nil end')
+      if (garbage === 'collected') runtime.collectGarbage()
+      const rssBefore = process.memoryUsage.rss()
+      runtime.releaseMemory()
+      expect(rssBefore - process.memoryUsage.rss()).to.be.above(10 * 2 ** 20)
+      run('local t = ... for i = 1, 30 do assert(t[-i] == tostring(i):rep(9000)) end')
+      run('local t = ... for i = 1, 200 do t[i] = ("y"):rep(2^18) end')
+      expect(runtime.exhausted).to.equal(false)
+    })
+
+  it('still admit a very long string after memory pressure', () => {
     const { runtime, context } = new LuaBench({ bounds: { memoryBytes: 64 * 2 ** 20 } })
-    const held = runtime.hold({})
-    const run = (source: string) => runtime.callSync(runtime.compile(source, 'code'), [held], context)
-    run('local t = ... for i = 1, 30 do t[i], t[-i] = ("x"):rep(2^20), tostring(i):rep(9000) end')
-    run('local t = ... for i = 1, 30 do t[i] = nil end')
-    const rssBefore = process.memoryUsage.rss()
+    const measure = runtime.compile('return #(...)', 'code')
     runtime.releaseMemory()
-    expect(rssBefore - process.memoryUsage.rss()).to.be.above(10 * 2 ** 20)
-    run('local t = ... for i = 1, 30 do assert(t[-i] == tostring(i):rep(9000)) end')
-    run('local t = ... for i = 1, 200 do t[i] = ("y"):rep(2^18) end')
-    expect(runtime.exhausted).to.equal(false)
+    expect(runtime.callSync(measure, [Buffer.alloc(55 * 2 ** 20)], context)).to.deep.equal([55 * 2 ** 20])
   })
 
   it('deny memory beyond the limit, and free it for the next call', async () => {
