@@ -191,8 +191,8 @@ export class MemoryBudget implements Memory {
   }
 
   /**
-   * Transfers hold a few chunks each, so chunks shrink until those of all transfers fit. They shrink before a
-   * burst of responses arrives, since node:tls keeps the buffers of a connection's largest write.
+   * The chunk size at which the buffers of all transfers fit into free memory. `awaitedResponses` lowers it
+   * before a burst arrives, since node:tls keeps the buffers of a connection's largest write.
    */
   get chunkBytes(): number {
     const freeBytes = Math.max(0, this.thresholds.critical - this.usedBytes - this.#awaitedBytes)

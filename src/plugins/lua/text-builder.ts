@@ -1,5 +1,5 @@
-// Builds a Lua string whose length is unknown until it is complete, and checks the memory as it grows. See
-// base/parsing/DESIGN.md.
+// A string builder for Lua's encoders and `gsub`. The size of their output is not known in advance, so it
+// calls `checkMemory` as the string grows. See base/parsing/DESIGN.md.
 import { checkMemory, type ParseMemory } from '../../base/parsing/parse-memory.ts'
 
 /**
