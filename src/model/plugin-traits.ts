@@ -54,6 +54,11 @@ export interface PluginTraits extends EditionDefaults {
   readonly editedResponseHeaders?: (config: JsonObject) => readonly string[]
   /** True if `access` sets `NotedRequest.validation`. A shadow run that changes it copies request bodies. */
   readonly validatesRequests?: boolean
+  /** Returns a service path that the plugin removes from requests, although its document expects it. */
+  readonly findRepeatedServicePath?: (
+    config: JsonObject,
+    paths: readonly string[],
+  ) => Promise<string | undefined>
   /**
    * Lua can have side effects such as logging and counting, so a shadow run does not evaluate a configuration
    * that runs it.

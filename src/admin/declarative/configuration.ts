@@ -450,7 +450,7 @@ export class GatewayConfiguration {
     const warnings = [
       ...describeOmissions(read.omissions, plan),
       ...fileWarnings,
-      ...checks.find(model),
+      ...(await checks.find(model)),
       ...(tags.length > 0 ? describeOutsideRoutes(plan, checks.rows, model) : []),
       ...describeOpenings(plan, stored, model, first?.name),
       ...describeLostExpiries(plan.changes, clock.now()),

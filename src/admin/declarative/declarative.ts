@@ -85,11 +85,10 @@ export async function readGateway(
   }
   const entries = withoutRepeatedLinks(collected)
   findDuplicates(entries, report)
-  if (!isPlanned)
-    for (const warning of EntryWarnings.ofEntries(entries.filter((entry) => completion.isValid(entry))).find(
-      model,
-    ))
-      report.addIssue(warning)
+  if (!isPlanned) {
+    const checks = EntryWarnings.ofEntries(entries.filter((entry) => completion.isValid(entry)))
+    for (const warning of await checks.find(model)) report.addIssue(warning)
+  }
   checkUnfilledPlaceholders(entries, report)
   for (const issue of omissionErrors(omissions)) report.addIssue(issue)
   const otherRows = readOtherRows(roots, report)

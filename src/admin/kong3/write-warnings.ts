@@ -14,6 +14,7 @@ import { findEntityWarnings } from '../../model/warnings/entity-warnings.ts'
 import { routeConditions } from '../../model/warnings/equal-routes.ts'
 import { isCors, lacksOptions } from '../../model/warnings/preflights.ts'
 import { verifiesProbes } from '../../model/warnings/service-addresses.ts'
+import { servicePathCheckOf } from '../../model/warnings/service-paths.ts'
 import { prefersSameZone } from '../../model/zone-tags.ts'
 import type { NeighbourReader } from './memory-reader.ts'
 
@@ -53,9 +54,9 @@ export async function findWriteWarnings(
     return findEntityWarnings(rows, model)
   }
   // Disabled services can only remove warnings, so they are not read unless there is a warning.
-  if (check().length === 0) return []
+  if ((await check()).length === 0) return []
   if (await related.isSmallEnoughToScan('services')) await related.read('services', { enabled: false })
-  return check().map(({ path, message, hint }) => ({ path, message: `${message}; ${hint}` }))
+  return (await check()).map(({ path, message, hint }) => ({ path, message: `${message}; ${hint}` }))
 }
 
 class RelatedRows {
@@ -130,6 +131,8 @@ class RelatedRows {
         (own as RouteRow | undefined)?.service ?? service,
       )
       if (consumer) await this.read('plugins', { name, consumer })
+    } else if (servicePathCheckOf(plugin, model)) {
+      await this.#readServices(plugin)
     } else if (isCors(plugin)) {
       if (!(await this.isSmallEnoughToScan('routes'))) return
       if (!((await this.read('routes', scope)) as readonly RouteRow[]).some(lacksOptions)) return
@@ -140,6 +143,13 @@ class RelatedRows {
         for (const protocol of ['tcp', 'tls', 'tls_passthrough'])
           await this.read('routes', scope, { protocols: [protocol] })
     }
+  }
+
+  async #readServices({ route, service }: PluginRow): Promise<void> {
+    const [own] = route ? await this.read('routes', { id: route }) : []
+    const id = service ?? (own as RouteRow | undefined)?.service
+    if (id) await this.read('services', { id })
+    else if (!route && (await this.isSmallEnoughToScan('services'))) await this.read('services', {})
   }
 
   async #readPlugins(where: Filter, route: PluginRow['route'], service: PluginRow['service']): Promise<void> {

@@ -21,7 +21,7 @@ export class ImportedRows {
     if (!row.consumer && checkedKinds.some((kind) => kind === entity.name)) this.#entities.set(row, entity)
   }
 
-  findWarnings(model: GatewayModel): RowWarning[] {
+  async findWarnings(model: GatewayModel): Promise<RowWarning[]> {
     const entityOf = (row: Row) => this.#entities.get(row) as Entity
     const byKind = Map.groupBy(this.#entities.keys(), (row) => entityOf(row).name)
     const rows = new CheckedRows({
@@ -29,7 +29,7 @@ export class ImportedRows {
       isWritten: () => true,
       nameOf: ({ name, id }) => String(name ?? id),
     })
-    return findEntityWarnings(rows, model).map(({ row, hint, ...warning }) => ({
+    return (await findEntityWarnings(rows, model)).map(({ row, hint, ...warning }) => ({
       entity: entityOf(row),
       row,
       text: `${describeWarning(warning)}; ${hint}`,

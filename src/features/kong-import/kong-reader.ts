@@ -77,7 +77,7 @@ export class KongReader {
       }
     }
     for (const warning of await runtimeWarnings.summarize()) this.#report('warn', warning)
-    this.#reportRows(this.#imported.findWarnings(model))
+    this.#reportRows(await this.#imported.findWarnings(model))
     for (const { rank, subject, text } of runtimeWarnings.listDifferences())
       this.#report(rank === 'act' ? 'warn' : 'note', `${subject}: ${text}`, { difference: text })
     for (const note of this.#notes) this.#report('note', note)

@@ -7,10 +7,11 @@ import { checkEqualRoutes } from './equal-routes.ts'
 import { checkPathPatterns } from './path-patterns.ts'
 import { checkPreflights } from './preflights.ts'
 import { checkPorts, checkProbeTrust, checkUpstreamHosts } from './service-addresses.ts'
+import { checkServicePaths } from './service-paths.ts'
 import { checkClosedStreams, checkStreamListeners } from './stream-routes.ts'
 import { checkZones, checkZoneTags } from './zone-preference.ts'
 
-export function findEntityWarnings(rows: CheckedRows, model: GatewayModel): EntityWarning[] {
+export async function findEntityWarnings(rows: CheckedRows, model: GatewayModel): Promise<EntityWarning[]> {
   return [
     ...checkUpstreamHosts(rows),
     ...checkPorts(rows),
@@ -23,5 +24,6 @@ export function findEntityWarnings(rows: CheckedRows, model: GatewayModel): Enti
     ...checkClosedStreams(rows, model),
     ...checkPreflights(rows),
     ...checkDisabledPlugins(rows),
+    ...(await checkServicePaths(rows, model)),
   ]
 }

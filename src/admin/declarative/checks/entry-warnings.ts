@@ -38,8 +38,8 @@ export class EntryWarnings {
     })
   }
 
-  find(model: GatewayModel): FileWarning[] {
-    return findEntityWarnings(this.rows, model).map((warning) => this.#toFileWarning(warning))
+  async find(model: GatewayModel): Promise<FileWarning[]> {
+    return (await findEntityWarnings(this.rows, model)).map((warning) => this.#toFileWarning(warning))
   }
 
   #toFileWarning({ row, path, message, hint, code }: EntityWarning): FileWarning {
