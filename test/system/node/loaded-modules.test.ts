@@ -13,7 +13,6 @@ const onFirstUse = [
   'node_modules/@aws-sdk/',
   'node_modules/@smithy/',
   'node_modules/@msgpack/',
-  'node_modules/ajv/',
   'node_modules/ioredis/',
   'node_modules/protobufjs/',
   'node_modules/re2js/',

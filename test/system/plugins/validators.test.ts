@@ -128,6 +128,42 @@ describe('request validation on real nodes @slow', () => {
     expect(partial.headers.get('x-troop-warning')).to.include('not checked: */* body of GET /')
   })
 
+  it("warns if the document's paths begin with the service's path, in a write and in a file", async () => {
+    const api_spec = JSON.stringify({ openapi: '3.1.0', paths: { '/api/books': { get: {} } } })
+    const hint = 'set include_service_path'
+    const url = `${planes.group.upstream.url}/api`
+    await ask('POST /services', { name: 'books', url })
+    await ask('POST /services/books/routes', { name: 'books', paths: ['/shop'] })
+    for (const owner of ['/services/books', '/routes/books', ''])
+      for (const include_service_path of [false, true]) {
+        const { body, headers } = await ask(`POST ${owner}/plugins`, oas(api_spec, { include_service_path }))
+        expect(String(headers.get('x-troop-warning')).includes(hint), owner).to.equal(!include_service_path)
+        expect((await edge.call('/shop/books')).status, owner).to.equal(include_service_path ? 200 : 400)
+        await ask(`DELETE /plugins/${body.id}`)
+      }
+    for (const path of ['/routes/books', '/services/books']) await ask(`DELETE ${path}`)
+
+    const path = join(line.dir, 'books.yml')
+    for (const [suffix, isWarned] of [
+      ['', true],
+      ['/', true],
+      ['s', false],
+    ] as const) {
+      const routes = [{ paths: ['/shop'], plugins: [oas(api_spec)] }]
+      const services = [
+        { name: 'books', url: url + suffix, routes: routes.map((one) => ({ name: 'books', ...one })) },
+      ]
+      await writeFile(path, stringify({ _format_version: '3.0', services }))
+      for (const command of [
+        ['validate', path],
+        ['diff', path, '--admin', hub.gatewayAdmin],
+      ]) {
+        const { stdout, stderr } = await line.runWith('writer', ['config', ...command])
+        expect((stdout + stderr).includes(hint), stdout + stderr).to.equal(isWarned)
+      }
+    }
+  })
+
   it('masks documents and schemas for a read-only token', async () => {
     for (const path of ['/plugins/json', '/plugins/yaml', '/plugins/schema']) {
       expect((await ask(`GET ${path}`)).text).to.include(secret)

@@ -1,8 +1,9 @@
-// The validators in a cluster with a node on 0.8.0, which lacks them.
+// The validators in a cluster with a node on 0.8.0, which lacks them, or on 0.9.0, which lacks two fields.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { testKey } from '../../support/node/keyring.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { validatorConfigs } from '../../support/plugins/validator-configs.ts'
@@ -51,3 +52,34 @@ describe('the validators in a cluster with a 0.8.0 node @slow', () => {
     await old.launch()
   })
 })
+
+for (const isSealed of [false, true])
+  describe(`the validators in a cluster with a 0.9.0 node${isSealed ? ' and a keyring' : ''} @slow`, () => {
+    it('stay editable on the old node, and accept the new fields only after it has stopped', async function () {
+      await using resources = new AsyncDisposableStack()
+      const { dir } = resources.adopt(await checkOutRelease(this, releases['0.9.0']), (made) => made.remove())
+      const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
+      await group.database.query('drop schema public cascade; create schema public')
+      const settings = isSealed ? { keyring_keys: [testKey('a').text] } : {}
+      const old = await group.start(settings, { checkout: dir })
+      const current = await group.start(settings)
+      const edit = (node: typeof old, name: string, field: string) =>
+        node.askGateway('PATCH', `/plugins/${name}`, { config: { [field]: true } })
+      for (const [name, config] of Object.entries(validatorConfigs({ type: 'array' }))) {
+        await current.askGateway('POST', '/plugins', { name, instance_name: name, config })
+        expect((await edit(old, name, 'verbose_response')).status).to.equal(200)
+      }
+
+      const uses = [
+        ['oas-validation', 'include_service_path'],
+        ['oas-validation', 'skip_unsupported_patterns'],
+        ['request-validator', 'skip_unsupported_patterns'],
+      ] as const
+      for (const [name, field] of uses)
+        expect((await edit(current, name, field)).text).to.include('before 0.10.0')
+      old.signal('SIGQUIT')
+      await old.ended()
+      for (const [name, field] of uses) expect((await edit(current, name, field)).status).to.equal(200)
+      expect(await old.launch().catch(String)).to.include('0.10.0')
+    })
+  })

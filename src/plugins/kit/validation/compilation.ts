@@ -4,27 +4,37 @@ import { jsonCost } from '../../../base/parsing/json-cost.ts'
 import { checkMemory, type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import type { CompileResult } from '../../../model/entities/plugins.ts'
 import { UnsupportedSchema } from './schema/errors.ts'
+import type { Unchecked } from './schema/schema-compiler.ts'
 
 /** 98% of public OpenAPI documents are smaller, once they are minified. */
 const jsonBytesMax = 2 * 2 ** 20
 const compilerHeadroomBytes = 4 * 2 ** 20
 const listedPartsMax = 5
+/** An operator who skips patterns needs all of them, but a warning has to stay readable. */
+const listedPatternsMax = 50
 
-/** @param compile  returns the parts of requests that are not checked */
-export async function compileField(
-  field: string,
-  compile: () => Promise<readonly string[]>,
-): Promise<CompileResult> {
+export interface Compiled extends Unchecked {
+  readonly warnings?: Iterable<string>
+}
+
+export async function compileField(field: string, compile: () => Promise<Compiled>): Promise<CompileResult> {
   try {
-    const unchecked = await compile()
-    if (unchecked.length === 0) return []
-    const rest = unchecked.length > listedPartsMax ? `; and ${unchecked.length - listedPartsMax} more` : ''
-    const message = `these parts are not checked: ${unchecked.slice(0, listedPartsMax).join('; ')}${rest}`
-    return [{ field, message, isError: false }]
+    const { parts, patterns, warnings = [] } = await compile()
+    return [
+      ...describeList('these patterns are not checked', [...patterns], listedPatternsMax),
+      ...describeList('these parts are not checked', [...new Set(parts)], listedPartsMax),
+      ...warnings,
+    ].map((message) => ({ field, message, isError: false }))
   } catch (error) {
     if (!(error instanceof UnsupportedSchema)) throw error
     return [{ field, message: error.pointer === '#' ? error.reason : error.message, isError: true }]
   }
+}
+
+function describeList(title: string, items: readonly string[], listedMax: number): string[] {
+  if (items.length === 0) return []
+  const rest = items.length > listedMax ? `; and ${items.length - listedMax} more` : ''
+  return [`${title}: ${items.slice(0, listedMax).join('; ')}${rest}`]
 }
 
 /**
@@ -41,8 +51,17 @@ export function unusableDocument(reason: string): UnsupportedSchema {
   return new UnsupportedSchema('#', reason)
 }
 
+/**
+ * A tool that reads UTF-16 as UTF-8 finds a NUL beside each ASCII character.
+ * @throws {UnsupportedSchema}
+ */
+export function checkEncoding(text: string): void {
+  if (text.slice(0, 16).includes('\0')) throw unusableDocument('the text is in UTF-16; save it as UTF-8')
+}
+
 /** @throws {UnsupportedSchema}, {ParseRejected} */
 export function parseJsonDocument(source: string, memory: ParseMemory): Json {
+  checkEncoding(source)
   const text = source.replace(/^\ufeff/, '')
   if (Buffer.byteLength(text) > jsonBytesMax)
     throw unusableDocument('the JSON is larger than 2 MiB; minify it, or remove descriptions and responses')

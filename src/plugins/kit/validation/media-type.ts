@@ -7,6 +7,8 @@ export interface MediaType {
   readonly essence: string
   /** In lower case. */
   readonly charset: string | undefined
+  /** In lower case, without quotes. */
+  readonly parameters: readonly (readonly [name: string, value: string])[]
 }
 
 const token = "[\\w!#$%&'*+.^`|~-]+"
@@ -21,12 +23,15 @@ const parameterPattern = new RegExp(
 export function parseMediaType(text: string): MediaType | undefined {
   const [start = '', essence] = essencePattern.exec(text.toLowerCase()) ?? []
   if (essence === undefined) return undefined
-  if (start.length === text.length) return { essence, charset: undefined }
+  if (start.length === text.length) return { essence, charset: undefined, parameters: [] }
   const rest = text.toLowerCase().slice(start.length)
-  const parameters = [...rest.matchAll(parameterPattern)]
-  const charsets = parameters.filter(([, name]) => name?.startsWith('charset'))
-  if (parameters.map(([source]) => source).join('') !== rest || charsets.length > 1) return undefined
-  return { essence, charset: charsets[0]?.[2] ?? charsets[0]?.[3] }
+  const matches = [...rest.matchAll(parameterPattern)]
+  const parameters = matches.flatMap(([, name, quoted, plain = '']) =>
+    name ? [[name, quoted?.replace(/\\(.)/gs, '$1') ?? plain] as const] : [],
+  )
+  const charsets = parameters.filter(([name]) => name.startsWith('charset'))
+  if (matches.map(([source]) => source).join('') !== rest || charsets.length > 1) return undefined
+  return { essence, charset: charsets[0]?.[1], parameters }
 }
 
 /** Returns the media ranges that include a type, starting with the most specific. */

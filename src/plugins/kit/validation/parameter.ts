@@ -28,8 +28,11 @@ const delimiters: Readonly<Record<string, RegExp>> = { spaceDelimited: /%20|\+/,
 /** An exponent must follow a single digit, because `parseInt` reads `5000e-3` as 5000. */
 const numberPattern = /^-?(?:\d+(?:\.\d+)?|[1-9](?:\.\d+)?e[+-]?\d+)$/i
 
+/** A list whose items need different interpretations is a tuple. Trying them takes quadratic time. */
+const mixedItemsMax = 16
+
 export class Parameter {
-  readonly #definition: ParameterDefinition
+  readonly definition: ParameterDefinition
   readonly #subject: Subject
   readonly #schema: ParameterSchema | undefined
   /** Undefined if a list is sent by repeating the parameter. */
@@ -41,7 +44,7 @@ export class Parameter {
   readonly #hasType: boolean
 
   constructor(definition: ParameterDefinition, schema: ParameterSchema | undefined) {
-    this.#definition = definition
+    this.definition = definition
     this.#subject = subjectOf(definition)
     this.#schema = schema
     this.#delimiter = delimiterOf(definition)
@@ -49,7 +52,7 @@ export class Parameter {
   }
 
   check(source: ParameterValues, validation: Validation): Violation | undefined {
-    const { in: location, name, required, allowEmptyValue } = this.#definition
+    const { in: location, name, required, allowEmptyValue } = this.definition
     if (this.#schema && source.hasLookalike(location, name))
       return this.#violation('must be spelled exactly as declared')
     const values = source.all(location, name)
@@ -94,7 +97,7 @@ export class Parameter {
   }
 
   #decode(values: readonly string[]): string[] | undefined {
-    const decoded = values.map((value) => decodeValue(this.#definition.in, value))
+    const decoded = values.map((value) => decodeValue(this.definition.in, value))
     return decoded.every((text) => text !== undefined) ? decoded : undefined
   }
 
@@ -148,7 +151,9 @@ function scalarsOf(text: string): Json[] {
 }
 
 function typedValueOf(text: string): Json {
-  if (text === 'true' || text === 'false') return text === 'true'
+  // Python's requests and .NET send `True` and `False`.
+  if (text === 'true' || text === 'True') return true
+  if (text === 'false' || text === 'False') return false
   return numberPattern.test(text) && Number.isFinite(Number(text)) ? Number(text) : text
 }
 
@@ -158,7 +163,24 @@ function checkItems(items: readonly string[], check: Check): Violation | undefin
   const [asStrings, asTyped] = [check(items), check(items.map(typedValueOf))]
   // A schema that accepts objects as items declares no type for them, so both interpretations must pass.
   const isUntyped = !asStrings !== !asTyped && !check(items.map((_, index) => ({ index })))
-  return isUntyped ? (asStrings ?? asTyped) : closerOf(asStrings, asTyped)
+  if (isUntyped) return asStrings ?? asTyped
+  const violation = closerOf(asStrings, asTyped)
+  return violation && items.length <= mixedItemsMax && fitsAsTuple(items, check) ? undefined : violation
+}
+
+/** Converts only the items that the schema rejects as strings, as for `prefixItems`. */
+function fitsAsTuple(items: readonly string[], check: Check): boolean {
+  const tuple: Json[] = [...items]
+  for (let violation = check(tuple); violation; violation = check(tuple)) {
+    const index = Number(violation.location?.slice(1) || -1)
+    const item = tuple[index]
+    if (typeof item !== 'string' || typedValueOf(item) === item) return false
+    tuple[index] = typedValueOf(item)
+  }
+  const fitsWith = (index: number, item: Json) => !check(tuple.with(index, item))
+  return items.every(
+    (item, index) => !fitsWith(index, {}) || scalarsOf(item).every((one) => fitsWith(index, one)),
+  )
 }
 
 /**

@@ -42,7 +42,7 @@ export class Validation {
 
   /** @throws {Refusal} unless `check` finds the request valid */
   async run(check: () => Promise<Violation | undefined>, options: RejectionOptions): Promise<undefined> {
-    if (this.#passesAsPreflight()) return this.#explain('preflights pass')
+    if (this.request.forwardsPreflight && this.skipsPreflight()) return undefined
     this.setOperation(null)
     const violation = await check().catch((error) => this.#onError(error, options))
     if (!violation) return this.#isOutcomeUnknown ? undefined : this.#explain('the request is valid')
@@ -65,10 +65,12 @@ export class Validation {
     return this.#isOutcomeUnknown
   }
 
-  /** Browsers send no body with a preflight. */
-  #passesAsPreflight(): boolean {
-    const { request } = this
-    return request.forwardsPreflight === true && !request.incoming.body && skipsAsPreflight(request)
+  /** Returns true if a preflight may pass unchecked, and records that. Browsers send no body with one. */
+  skipsPreflight(): boolean {
+    if (this.request.incoming.body || !skipsAsPreflight(this.request)) return false
+    this.#isOutcomeUnknown = true
+    this.#explain('preflights pass')
+    return true
   }
 
   #onError(error: unknown, { onlyNotifies }: RejectionOptions): Violation | undefined {

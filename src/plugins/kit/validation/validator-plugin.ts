@@ -4,6 +4,7 @@ import type { JsonObject } from '../../../base/json.ts'
 import { once } from '../../../base/packages.ts'
 import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import type { CompileResult } from '../../../model/entities/plugins.ts'
+import { added, described, flag } from '../../../model/fields.ts'
 import type { Shape } from '../../../model/schema.ts'
 import type { SeriesMetric } from '../../api/host.ts'
 import type { AccessTools, ConfigOfSchema } from '../../api/plugin.ts'
@@ -15,6 +16,11 @@ export const invalidRequests: SeriesMetric = {
   labels: ['route', 'part'],
   keptLabels: ['part'],
 }
+
+export const skipUnsupportedPatterns = described(
+  added(flag(false)),
+  'Ignores patterns that Troop cannot run, and lists them in a warning. By default, they fail the write.',
+)
 
 /** The exports of the module that a validator loads at its first use. */
 export interface ValidatorModule<Config> {

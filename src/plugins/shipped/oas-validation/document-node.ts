@@ -10,6 +10,8 @@ export class DocumentNode {
   readonly document: JsonObject
   readonly value: JsonObject
   readonly pointer: string
+  /** The target of `$ref` as it is written. */
+  readonly #target: JsonObject
 
   /**
    * Follows `$ref`. Its sibling members apply where the target lacks them, as for a path item.
@@ -19,15 +21,26 @@ export class DocumentNode {
     this.document = document
     this.pointer = pointer
     let value = this.#asObject(raw)
+    this.#target = value
     for (let count = 0; value.$ref !== undefined; count++) {
       const { $ref, ...siblings } = value
       if (typeof $ref !== 'string') throw this.error('$ref must be a string')
       if (count === referencesMax) throw this.error('$ref is circular')
       const target = resolveReference(document, $ref, this.pointer)
       this.pointer = $ref
-      value = { ...siblings, ...this.#asObject(target) }
+      this.#target = this.#asObject(target)
+      value = { ...siblings, ...this.#target }
     }
     this.value = value
+  }
+
+  /**
+   * Only a path item combines `$ref` with its own members. They are still used if the target lacks the
+   * `essential` member, since it could not be read without them.
+   */
+  withoutSiblings(essential: string): DocumentNode {
+    if (this.value === this.#target || this.#target[essential] === undefined) return this
+    return new DocumentNode(this.document, this.#target, this.pointer)
   }
 
   /** Returns undefined for a member that is missing or null. */

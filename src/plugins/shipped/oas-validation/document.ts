@@ -3,7 +3,7 @@ import { Worker } from 'node:worker_threads'
 import { decodeParameter } from '../../../base/http/query.ts'
 import { isObject, type JsonObject } from '../../../base/json.ts'
 import { type ParseMemory, reserveBytes } from '../../../base/parsing/parse-memory.ts'
-import { parseJsonDocument, unusableDocument } from '../../kit/validation/compilation.ts'
+import { checkEncoding, parseJsonDocument, unusableDocument } from '../../kit/validation/compilation.ts'
 import type { YamlResult } from './yaml-thread.ts'
 
 const yamlBytesMax = 512 * 1024
@@ -27,6 +27,7 @@ export async function readDocument(
   const text = isEncoded
     ? decodeParameter(source.includes('%20') ? source.replaceAll('+', '%2B') : source)
     : source
+  checkEncoding(text)
   // YAML in flow style starts with a brace too, but its first key has no double quotes.
   const json = /^\s*\{(?!\s*['\w])/.test(text) ? text : await convertYaml(text, memory)
   const document = parseJsonDocument(json, memory)

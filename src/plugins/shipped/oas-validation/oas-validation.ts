@@ -1,7 +1,7 @@
 // Rejects requests that do not match an OpenAPI document. See kit/validation/DESIGN.md.
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { validatorParts } from '../../kit/validation/validator-plugin.ts'
-import { schema } from './schema.ts'
+import { type OasConfig, schema } from './schema.ts'
 
 export const oasValidation = defineShippedPlugin({
   name: 'oas-validation',
@@ -17,6 +17,8 @@ export const oasValidation = defineShippedPlugin({
     distinctiveFields: ['api_spec_encoded', 'structured_errors'],
     plainFields: ['allowed_header_parameters', 'custom_base_path'],
     validatesRequests: true,
+    findRepeatedServicePath: async (config, paths) =>
+      (await import('./validator.ts')).findRepeatedServicePath(config as OasConfig, paths),
   },
   example: { api_spec: '{"openapi": "3.1.0", "paths": {"/": {"get": {}}}}' },
   ...validatorParts(schema, () => import('./validator.ts')),

@@ -1,7 +1,6 @@
 // One operation of an OpenAPI document, and the checks that are compiled from it.
 import { connectionHeaders } from '../../../base/http/connection-headers.ts'
-import { memberAt } from '../../../base/json.ts'
-import { includesJson, isJson, parseMediaType, rangesOf } from '../../kit/validation/media-type.ts'
+import { isJson } from '../../kit/validation/media-type.ts'
 import {
   isCheckable,
   objectSchemasIn,
@@ -12,7 +11,8 @@ import {
 import { type Location, locations } from '../../kit/validation/parameter-values.ts'
 import type { BodyRules } from '../../kit/validation/request-body.ts'
 import { UnsupportedSchema } from '../../kit/validation/schema/errors.ts'
-import type { SchemaCompiler, Validate } from '../../kit/validation/schema/schema-compiler.ts'
+import type { Dialect, SchemaCompiler, Validate } from '../../kit/validation/schema/schema-compiler.ts'
+import { compileBodyRules } from './body-rules.ts'
 import type { DocumentNode } from './document-node.ts'
 import type { OasConfig } from './schema.ts'
 
@@ -20,6 +20,7 @@ export interface OperationContext {
   readonly root: DocumentNode
   readonly config: OasConfig
   readonly compiler: SchemaCompiler
+  readonly dialect: Dialect
 }
 
 export interface OperationChecks {
@@ -49,7 +50,7 @@ export class Operation {
   readonly method: string
   /** Such as `POST /payments/{id}`. */
   readonly name: string
-  readonly #template: string
+  readonly template: string
   readonly #nodes: readonly [pathItem: DocumentNode, operation: DocumentNode]
   readonly #context: OperationContext
   #unchecked: string[] = []
@@ -63,7 +64,7 @@ export class Operation {
   ) {
     this.method = method
     this.name = `${method} ${template}`
-    this.#template = template
+    this.template = template
     this.#nodes = nodes
     this.#context = context
   }
@@ -97,7 +98,9 @@ export class Operation {
 
   /** The operation's parameters override those of its path. */
   #readParameters(): DeclaredParameter[] {
-    const all = this.#nodes.flatMap((node) => node.items('parameters')).map(readParameter)
+    const all = this.#nodes
+      .flatMap((node) => node.items('parameters'))
+      .map((node) => readParameter(this.#resolve(node, 'in')))
     const keyOf = ({ in: at, name }: DeclaredParameter) =>
       `${at} ${at === 'header' ? name.toLowerCase() : name}`
     return [...new Map(all.map((one) => [keyOf(one), one])).values()]
@@ -107,7 +110,7 @@ export class Operation {
     const { config } = this.#context
     if (location === 'path')
       return (
-        config.validate_request_uri_params && this.#template.split(/[?#]/)[0]?.includes(`{${name}}`) === true
+        config.validate_request_uri_params && this.template.split(/[?#]/)[0]?.includes(`{${name}}`) === true
       )
     if (location === 'query') return config.validate_request_query_params
     const isReserved = location === 'header' && reservedHeaders.includes(name.toLowerCase())
@@ -125,24 +128,23 @@ export class Operation {
     return content && new Parameter(declared, undefined)
   }
 
-  async #compileBody(): Promise<BodyRules> {
+  #compileBody(): Promise<BodyRules> {
     const body = this.#nodes[1].child('requestBody')
-    const schemas = new Map<string, (Validate | undefined)[]>()
-    for (const [name, content] of body?.entries('content') ?? []) {
-      const essence = parseMediaType(name.split(';')[0] as string)?.essence
-      if (!essence) throw content.error('is not a media type')
-      // An uploaded file can be JSON, but its schema describes bytes.
-      const isFile = memberAt(content.value, ['schema', 'format']) === 'binary'
-      if (isFile || !isJson(essence)) this.#unchecked.push(`${essence} body of ${this.name}`)
-      const validate = !isFile && includesJson(essence) ? await this.#compileSchema(content) : undefined
-      schemas.set(essence, [...(schemas.get(essence) ?? []), validate])
-    }
-    const contents = new Map(schemas.entries().map(([essence, list]) => [essence, { validate: anyOf(list) }]))
-    return {
-      isRequired: contents.size > 0 && body?.flag('required') === true,
-      contentOf: (type) => contents.get(rangesOf(type).find((range) => contents.has(range)) ?? ''),
-      typeRule: contents.size > 0 ? `must be ${[...contents.keys()].join(' or ')}` : undefined,
-    }
+    // 3.0 tells clients to ignore the body of a DELETE too, but authors who require one mean it.
+    const isIgnored = this.#context.dialect === 'openapi30' && ['GET', 'HEAD'].includes(this.method)
+    return compileBodyRules(body && this.#resolve(body, 'content'), !isIgnored, {
+      compileSchema: (content) => this.#compileSchema(content),
+      onUnchecked: (type) => this.#unchecked.push(`${type} body of ${this.name}`),
+    })
+  }
+
+  /** Members beside the `$ref` of a parameter or a body have no effect, although they look like rules. */
+  #resolve(node: DocumentNode, essential: string): DocumentNode {
+    const target = node.withoutSiblings(essential)
+    for (const name of ['required', 'schema', 'content'])
+      if (node.value[name] && !target.value[name])
+        this.#unchecked.push(`"${name}" beside $ref in ${this.name}`)
+    return target
   }
 
   #compileSchema(owner: DocumentNode): Promise<Validate> | undefined {
@@ -199,11 +201,4 @@ function readParameter(node: DocumentNode): DeclaredParameter {
     node.flag(key),
   )
   return { in: location, name, required, style, explode, allowEmptyValue, node }
-}
-
-/** Media types that differ only in their parameters are alternatives. */
-function anyOf([first, ...others]: readonly (Validate | undefined)[]): Validate | undefined {
-  if (others.length === 0 || !first) return first
-  const rest = anyOf(others)
-  return rest && ((value, steps) => first(value, steps) && rest(value, steps))
 }

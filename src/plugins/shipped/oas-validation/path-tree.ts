@@ -3,12 +3,15 @@
 // See https://spec.openapis.org/oas/v3.1.1#path-templating-matching
 import { encodePath, normalizePath } from '../../../base/http/request-path.ts'
 import { decodeValue } from '../../kit/validation/parameter-values.ts'
+import { type Split, splitEarly, splitLikeServices } from './segment-values.ts'
 
 export interface PathMatch<T> {
   /** There are several if templates differ only in the names of their parameters. */
   readonly entries: readonly PathEntry<T>[]
   /** The values of the parameters in their order, still percent-encoded. */
   readonly values: readonly string[]
+  /** The values of another valid split, if a segment has several parameters. */
+  readonly otherValues?: readonly string[] | undefined
 }
 
 export interface PathEntry<T> {
@@ -42,12 +45,14 @@ const lenientSteps: readonly ((path: string) => string)[] = [
 
 export class PathTree<T> {
   readonly #root = new PathNode<T>()
+  #hasSharedSegments = false
 
   add(method: string, template: string, value: T): void {
     // Some documents distinguish operations by a query or a fragment, which are not part of the path.
     const path = template.replace(/(\{[^}]*\})|[?#].*/gs, '$1').replace(/\/{2,}/g, '/')
     const names = [...path.matchAll(parameterPattern)].map(([, name]) => name as string)
     const segments = path.replace(parameterPattern, '{}').split('/').slice(1)
+    this.#hasSharedSegments ||= segments.some((segment) => segment.split('{}').length > 2)
     const { byMethod } = segments.reduce(childFor<T>, this.#root)
     byMethod.set(method, [...(byMethod.get(method) ?? []), { value, names }])
   }
@@ -80,7 +85,11 @@ export class PathTree<T> {
   }
 
   #find(method: string, path: string, ignoresCase: boolean): PathMatch<T> | undefined {
-    return search(this.#root, { method, segments: encodePath(path).split('/'), ignoresCase }, 1, [])
+    const wanted = { method, segments: encodePath(path).split('/'), ignoresCase, split: splitEarly }
+    const early = search(this.#root, wanted, 1, [])
+    if (!early || !this.#hasSharedSegments) return early
+    const usual = search(this.#root, { ...wanted, split: splitLikeServices }, 1, [])
+    return usual && { ...usual, otherValues: early.values }
   }
 }
 
@@ -112,9 +121,16 @@ function literalKeyOf(segment: string): string {
   return decodeValue('path', segment) ?? segment
 }
 
+interface Wanted {
+  readonly method: string
+  readonly segments: readonly string[]
+  readonly ignoresCase: boolean
+  readonly split: Split
+}
+
 function search<T>(
   node: PathNode<T>,
-  wanted: { readonly method: string; readonly segments: readonly string[]; readonly ignoresCase: boolean },
+  wanted: Wanted,
   index: number,
   values: readonly string[],
 ): PathMatch<T> | undefined {
@@ -130,31 +146,18 @@ function search<T>(
   let match = literal && search(literal, wanted, index + 1, values)
   for (const template of node.templates) {
     if (match) break
-    const captured = capture(template.literalParts, segment, ignoresCase)
+    const captured = capture(template.literalParts, segment, wanted)
     match = captured && search(template, wanted, index + 1, [...values, ...captured])
   }
   return match
 }
 
-/** Returns the values between `texts`. None is empty, and all but the last are as short as possible. */
 function capture(
-  literalParts: readonly string[],
+  texts: readonly string[],
   segment: string,
-  ignoresCase: boolean,
+  { ignoresCase, split }: Wanted,
 ): string[] | undefined {
   // Both are percent-encoded ASCII, so their length stays the same.
-  const texts = ignoresCase ? literalParts.map((text) => text.toLowerCase()) : literalParts
-  const compared = ignoresCase ? segment.toLowerCase() : segment
-  const [first = '', last = ''] = [texts[0], texts.at(-1)]
-  if (!compared.startsWith(first) || !compared.endsWith(last)) return undefined
-  const values: string[] = []
-  let start = first.length
-  for (const text of texts.slice(1, -1)) {
-    const end = compared.indexOf(text, start + 1)
-    if (end < 0) return undefined
-    values.push(segment.slice(start, end))
-    start = end + text.length
-  }
-  const end = segment.length - last.length
-  return start < end ? [...values, segment.slice(start, end)] : undefined
+  const fold = (text: string) => (ignoresCase ? text.toLowerCase() : text)
+  return split(texts.map(fold), fold(segment))?.map(([start, end]) => segment.slice(start, end))
 }

@@ -7,6 +7,7 @@ import type { CompileResult } from '../../../model/entities/plugins.ts'
 import type { AccessTools } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
 import { checkMemoryToCompile, compileField } from '../../kit/validation/compilation.ts'
+import type { Parameter } from '../../kit/validation/parameter.ts'
 import { ParameterValues } from '../../kit/validation/parameter-values.ts'
 import { checkBody } from '../../kit/validation/request-body.ts'
 import { SharedResults } from '../../kit/validation/shared-results.ts'
@@ -19,19 +20,24 @@ import type { PathEntry, PathMatch } from './path-tree.ts'
 import type { OasConfig } from './schema.ts'
 
 const apis = new SharedResults<Api>()
-const results = new SharedResults<CompileResult>()
+const results = new SharedResults<{ result: CompileResult; templates: readonly string[] }>()
 
 const noOperation: Violation = {
   subject: { part: 'operation', label: 'method and path' },
   rule: 'must match an operation',
 }
 
-export function compile(config: OasConfig): Promise<CompileResult> {
-  return results.get(
-    config,
-    () => inputsOf(config),
-    () => compileAll(loadApi(config, undefined, true)),
-  )
+export async function compile(config: OasConfig): Promise<CompileResult> {
+  return (await inspect(config)).result
+}
+
+export async function findRepeatedServicePath(config: OasConfig, servicePaths: readonly string[]) {
+  if (config.include_service_path || config.include_base_path) return undefined
+  const { templates } = await inspect(config)
+  return servicePaths.find((path) => {
+    const prefix = path.replace(/\/?$/, '/')
+    return prefix !== '/' && templates.some((template) => `${template}/`.startsWith(prefix))
+  })
 }
 
 export function prepare(config: OasConfig, memory: ParseMemory): Promise<CompileResult> {
@@ -48,11 +54,27 @@ export function access(request: TypedRequest, config: OasConfig, tools: AccessTo
   })
 }
 
+/** Keeps only what a write reports, since the main thread serves no requests. */
+function inspect(config: OasConfig) {
+  return results.get(
+    config,
+    () => inputsOf(config),
+    async () => {
+      const api = loadApi(config, undefined)
+      const result = await compileAll(api)
+      const operations = result.some(({ isError }) => isError) ? [] : (await api).operations
+      return { result, templates: operations.map(({ template }) => template) }
+    },
+  )
+}
+
 function compileAll(api: Promise<Api>): Promise<CompileResult> {
   return compileField('api_spec', async () => {
-    const unchecked: string[] = []
-    for (const operation of (await api).operations) unchecked.push(...(await operation.checks()).unchecked)
-    return unchecked
+    const { operations, compiler, warnings } = await api
+    const parts: string[] = []
+    for (const operation of operations) parts.push(...(await operation.checks()).unchecked)
+    const { unchecked } = compiler
+    return { parts: [...unchecked.parts, ...parts], patterns: unchecked.patterns, warnings }
   })
 }
 
@@ -60,31 +82,36 @@ function apiOf(config: OasConfig, memory: ParseMemory): Promise<Api> {
   return apis.get(
     config,
     () => inputsOf(config),
-    () => loadApi(config, memory, false),
+    () => loadApi(config, memory),
   )
 }
 
 /**
  * Returns the cache key of a configuration. It is sorted, because Postgres and the Admin API order the fields
- * differently.
+ * differently. A newer flag is not stored while it is false.
  */
 function inputsOf(config: OasConfig): Json {
-  return Object.entries(config).sort(([a], [b]) => a.localeCompare(b))
+  return Object.entries(config)
+    .filter(([, value]) => value !== false)
+    .sort(([a], [b]) => a.localeCompare(b))
 }
 
-async function loadApi(config: OasConfig, memory: ParseMemory, isDryRun: boolean): Promise<Api> {
+async function loadApi(config: OasConfig, memory: ParseMemory): Promise<Api> {
   // Each of these steps can take over 100 ms for a large document.
   await yieldToEventLoop()
   const document = await readDocument(config.api_spec, config.api_spec_encoded, memory)
   await yieldToEventLoop()
-  return readApi(document, config, { isDryRun, onPause: () => checkMemoryToCompile(memory) })
+  return readApi(document, config, () => checkMemoryToCompile(memory))
 }
 
 async function checkRequest(config: OasConfig, validation: Validation): Promise<Violation | undefined> {
   const { request, host } = validation
   const { paths } = await apiOf(config, host.memory)
-  const path = config.include_base_path ? request.matchedPath : pathWithinService(request)
-  const matches = path === undefined ? [] : paths.findAll(request.method, path)
+  const path = pathOf(request, config)
+  if (path === undefined) return noOperation
+  const announced = announcedMethod(request)
+  if (announced && paths.findAll(announced, path).length > 0 && validation.skipsPreflight()) return undefined
+  const matches = paths.findAll(request.method, path)
   if (matches.length === 0) return noOperation
   for (const match of matches) {
     const violation = await checkMatch(match, validation)
@@ -100,31 +127,46 @@ async function checkMatch(
   let violation: Violation | undefined
   // The first operation is checked last, so that its violation is reported.
   for (const entry of match.entries.toReversed()) {
-    violation = await checkOperation(entry, match.values, validation)
+    violation = await checkOperation(entry, match, validation)
     if (!violation) break
   }
   return violation
 }
 
-/** Returns the path that the service will receive, without the service's own path in front. */
-function pathWithinService({ path, service }: TypedRequest): string | undefined {
-  const base = encodePath(service?.path ?? '').replace(/\/$/, '')
+/** Returns the path to look up. There is only one, since a second try could find a laxer operation. */
+function pathOf({ path, matchedPath, service }: TypedRequest, config: OasConfig): string | undefined {
+  if (config.include_base_path) return matchedPath
+  const base = config.include_service_path ? '' : encodePath(service?.path ?? '').replace(/\/$/, '')
   const isWithin = path === base || path.startsWith(`${base}/`)
   return normalizePath((isWithin ? path.slice(base.length) : path) || '/')
 }
 
+/** Returns the method that a CORS preflight asks for. */
+function announcedMethod({ method, incoming: { headers } }: TypedRequest): string | undefined {
+  if (method !== 'OPTIONS' || !headers.has('origin')) return undefined
+  const [first, second] = headers.all('access-control-request-method')
+  return second === undefined ? first : undefined
+}
+
 async function checkOperation(
   { value: operation, names }: PathEntry<Operation>,
-  pathValues: readonly string[],
+  { values, otherValues }: PathMatch<Operation>,
   validation: Validation,
 ): Promise<Violation | undefined> {
   validation.setOperation(operation.name)
   const { parameters, definitions, declared, body } = await operation.checks()
-  const source = new ParameterValues(
-    validation.request,
-    definitions,
-    (name) => pathValues[names.indexOf(name)],
-  )
+  const sourceWith = (pathValues: readonly string[]) =>
+    new ParameterValues(validation.request, definitions, (name) => pathValues[names.indexOf(name)])
+  let source = sourceWith(values)
+  // In `a.tar.gz`, the extension is `tar.gz` only if its schema rules out `gz`.
+  const needsMore = (parameter: Parameter) => {
+    const index = parameter.definition.in === 'path' ? names.indexOf(parameter.definition.name) : -1
+    return (
+      Number(otherValues?.[index]?.length) > Number(values[index]?.length) &&
+      parameter.check(source, validation)
+    )
+  }
+  if (otherValues && parameters.some(needsMore)) source = sourceWith(otherValues)
   for (const parameter of parameters) {
     const violation = parameter.check(source, validation)
     if (violation) return violation

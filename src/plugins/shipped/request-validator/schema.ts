@@ -4,6 +4,7 @@ import { Fault } from '../../../model/fault.ts'
 import { described, flag, list, record, required, set, text } from '../../../model/fields.ts'
 import type { ConfigOfSchema } from '../../api/plugin.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
+import { skipUnsupportedPatterns } from '../../kit/validation/validator-plugin.ts'
 
 export type ValidatorConfig = ConfigOfSchema<typeof schema>
 
@@ -49,6 +50,7 @@ export const schema = {
           flag(true),
           'With `draft4`, applies `minLength` and `maxLength` to arrays too.',
         ),
+        skip_unsupported_patterns: skipUnsupportedPatterns,
         verbose_response: described(flag(false), 'Tells the client the location and the rule that failed.'),
       },
       { check: requireSchema },

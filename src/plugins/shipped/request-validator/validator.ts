@@ -16,7 +16,7 @@ import { isCheckable, Parameter, subjectOf } from '../../kit/validation/paramete
 import { ParameterValues } from '../../kit/validation/parameter-values.ts'
 import { type BodyRules, checkBody } from '../../kit/validation/request-body.ts'
 import { UnsupportedSchema } from '../../kit/validation/schema/errors.ts'
-import { SchemaCompiler, type Validate } from '../../kit/validation/schema/schema-compiler.ts'
+import { SchemaCompiler, type Unchecked, type Validate } from '../../kit/validation/schema/schema-compiler.ts'
 import { SharedResults } from '../../kit/validation/shared-results.ts'
 import { Validation } from '../../kit/validation/validation.ts'
 import { contentTypeSubject, type Violation } from '../../kit/validation/violation.ts'
@@ -25,23 +25,38 @@ import type { ValidatorConfig } from './schema.ts'
 
 type ParameterConfig = NonNullable<ValidatorConfig['parameter_schema']>[number]
 
+interface CompiledSchema {
+  readonly validate: Validate
+  readonly unchecked: Unchecked
+}
+
 /** decK repeats the same schemas on many routes, so each is compiled once. */
-const bodies = new SharedResults<BodyRules>()
-/** Undefined stands for a parameter that cannot be checked. */
-const parameters = new SharedResults<Parameter | undefined>()
+const bodies = new SharedResults<BodyRules & Pick<CompiledSchema, 'unchecked'>>()
+/** `parameter` is undefined if it cannot be checked. */
+const parameters = new SharedResults<CompiledParameter>()
+
+interface CompiledParameter {
+  readonly parameter: Parameter | undefined
+  readonly unchecked: Unchecked | undefined
+}
 
 export async function compile(config: ValidatorConfig, memory?: ParseMemory): Promise<CompileResult> {
   const bodyResult = await compileField('body_schema', async () => {
-    if (config.body_schema === null) return []
-    await bodyRulesOf(config, memory)
+    if (config.body_schema === null) return { parts: [], patterns: [] }
+    const { parts, patterns } = (await bodyRulesOf(config, memory)).unchecked
     const others = allowedTypesOf(config).filter(({ essence }) => !isJson(essence))
-    return others.map(({ essence }) => `${essence} body`)
+    return { parts: [...parts, ...others.map(({ essence }) => `${essence} body`)], patterns }
   })
   const parametersResult = await compileField('parameter_schema', async () => {
-    const unchecked: string[] = []
-    for (const parameter of config.parameter_schema ?? [])
-      if (!(await parameterOf(parameter, config, memory))) unchecked.push(subjectOf(parameter).label)
-    return unchecked
+    const all = { parts: [] as string[], patterns: [] as string[] }
+    for (const definition of config.parameter_schema ?? []) {
+      const { parameter, unchecked } = await parameterOf(definition, config, memory)
+      const { label } = subjectOf(definition)
+      if (!parameter) all.parts.push(label)
+      for (const part of unchecked?.parts ?? []) all.parts.push(`${part} in ${label}`)
+      for (const pointer of unchecked?.patterns ?? []) all.patterns.push(`${label} at ${pointer}`)
+    }
+    return all
   })
   return [...bodyResult, ...parametersResult]
 }
@@ -62,8 +77,9 @@ async function checkRequest(config: ValidatorConfig, validation: Validation): Pr
     const value = Object.hasOwn(request.captures ?? {}, name) ? request.captures?.[name] : undefined
     return value && encodePath(value)
   })
-  for (const parameter of config.parameter_schema ?? []) {
-    const violation = (await parameterOf(parameter, config, host.memory))?.check(source, validation)
+  for (const definition of config.parameter_schema ?? []) {
+    const { parameter } = await parameterOf(definition, config, host.memory)
+    const violation = parameter?.check(source, validation)
     if (violation) return violation
   }
   return config.body_schema === null
@@ -77,24 +93,19 @@ function plainMessage({ subject }: Violation): string {
   return `request ${subject.part === 'body' ? 'body' : 'param'} doesn't conform to schema`
 }
 
-function bodyRulesOf(config: ValidatorConfig, memory: ParseMemory): Promise<BodyRules> {
+function bodyRulesOf(config: ValidatorConfig, memory: ParseMemory) {
   const inputs = () => ({ ...config, parameter_schema: null, verbose_response: null })
   return bodies.get(config, inputs, async () => {
     const bodySchema = parseJsonDocument(config.body_schema as string, memory)
     const isKong = config.version === 'kong'
-    const content = {
-      validate: await compileSchema(
-        isKong ? translateKongSchema(bodySchema) : bodySchema,
-        config,
-        'draft202012',
-        memory,
-      ),
-    }
+    const schema = isKong ? translateKongSchema(bodySchema) : bodySchema
+    const content = await compileSchema(schema, config, 'draft202012', memory)
     const allowed = allowedTypesOf(config)
     const allows = (type: MediaType, { essence, charset }: MediaType) =>
       rangesOf(type).includes(essence) &&
       (!config.content_type_parameter_validation || type.charset === undefined || type.charset === charset)
     return {
+      unchecked: content.unchecked,
       // decK writes `{}` for an operation without a body.
       isRequired: !isObject(bodySchema) || Object.keys(bodySchema).length > 0,
       contentOf: (type) => (allowed.some((one) => allows(type, one)) ? content : undefined),
@@ -115,15 +126,21 @@ function parameterOf(
   parameter: ParameterConfig,
   config: ValidatorConfig,
   memory: ParseMemory,
-): Promise<Parameter | undefined> {
-  const inputs = () => [parameter, config.version, config.array_length_compat]
+): Promise<CompiledParameter> {
+  const inputs = () => [
+    parameter,
+    config.version,
+    config.array_length_compat,
+    config.skip_unsupported_patterns,
+  ]
   return parameters.get(parameter, inputs, async () => {
     try {
       const schema = parameter.schema === null ? undefined : parseJsonDocument(parameter.schema, memory)
-      const validate =
+      const compiled =
         schema === undefined ? undefined : await compileSchema(schema, config, 'draft4', memory)
-      if (!isCheckable(parameter, schema, schema ?? null)) return undefined
-      return new Parameter(parameter, validate && { validate })
+      if (!isCheckable(parameter, schema, schema ?? null))
+        return { parameter: undefined, unchecked: undefined }
+      return { parameter: new Parameter(parameter, compiled), unchecked: compiled?.unchecked }
     } catch (error) {
       if (!(error instanceof UnsupportedSchema)) throw error
       throw new UnsupportedSchema(`${subjectOf(parameter).label} at ${error.pointer}`, error.reason)
@@ -132,17 +149,18 @@ function parameterOf(
 }
 
 /** @param kongDialect  applies if `version` is `kong` */
-function compileSchema(
+async function compileSchema(
   schema: Json,
-  { version, array_length_compat }: ValidatorConfig,
+  { version, array_length_compat, skip_unsupported_patterns }: ValidatorConfig,
   kongDialect: 'draft4' | 'draft202012',
   memory: ParseMemory,
-): Promise<Validate> {
+): Promise<CompiledSchema> {
   const dialect = version === 'kong' ? kongDialect : version
-  const arrayLengthCompat = array_length_compat && dialect === 'draft4'
-  return new SchemaCompiler(schema, {
+  const compiler = new SchemaCompiler(schema, {
     dialect,
-    arrayLengthCompat,
+    arrayLengthCompat: array_length_compat && dialect === 'draft4',
+    skipsUnsupportedPatterns: skip_unsupported_patterns,
     onPause: () => checkMemoryToCompile(memory),
-  }).compile(schema, '#')
+  })
+  return { validate: await compiler.compile(schema, '#'), unchecked: compiler.unchecked }
 }

@@ -97,6 +97,86 @@ describe('oas-validation', () => {
       expect(await send('/files/.tar:get')).equal(noOperation)
     })
 
+    it('splits a segment as services do, and otherwise only if the last value needs more', async () => {
+      const use2 = (first: Json, second: Json, template = '/{a}.{b}', more: JsonObject = {}) =>
+        use(
+          documentOf({
+            [template]: { get: { parameters: [inPath('a', first), { ...inPath('b', second), ...more }] } },
+          }),
+        )
+      await use2({}, { enum: ['json', 'tar.gz'] })
+      for (const path of ['/v1.2.json', '/a.tar.gz']) expect(await send(path), path).equal('valid')
+      expect(await send('/a.json.exe')).match(/^400 path parameter b/)
+      await use2({ pattern: '^[a-z]+$' }, {})
+      expect(await send('/a.B!.json')).match(/^400 path parameter a/)
+      for (const [style, value] of Object.entries({ matrix: ';b=x;b=y', label: '.x' })) {
+        await use2({ ...integer, minimum: 100 }, {}, '/{a}{b}', { style })
+        expect(await send(`/123${value}`), style).equal('valid')
+        expect(await send(`/12${value}`), style).equal('400 path parameter a must be at least 100')
+      }
+    })
+
+    it('fills in server variables before it reads the base path', async () => {
+      const many = (name: string) => ({
+        default: `${name}0`,
+        enum: Array.from({ length: 40 }, (_, i) => name + i),
+      })
+      const variables = {
+        basePath: { default: '/sell/v1' },
+        root: { default: 'https://a.test/sell/v1' },
+        id: { default: 'demo' },
+        zone: many('z'),
+        env: many('e'),
+      }
+      const paths = { '/items/{id}': { get: { parameters: [inPath('id', integer)] } } }
+      const matching = {
+        'https://a.test{basePath}': '/sell/v1',
+        'https://{id}.{env}.{zone}.test{basePath}': '/sell/v1',
+        '/{basePath}': '/sell/v1',
+        '{root}': '/sell/v1',
+        'https://a.test/{id}/v1': '/7/v1',
+        './bot{id}': '/bot12:ab',
+      }
+      for (const [url, base] of Object.entries(matching)) {
+        const { config } = await use(documentOf(paths, { servers: [{ url, variables }] }), {
+          include_base_path: true,
+        })
+        expect(await send(`${base}/items/1`), url).equal('valid')
+        expect(await send(`${base}/items/a`), url).equal('400 path parameter id must be an integer')
+        expect(await send('/items/1'), url).equal(noOperation)
+        const warnings = await compile(config as never)
+        expect(
+          warnings.some(({ message }) => /only its default/.test(message)),
+          url,
+        ).equal(base === '/sell/v1')
+      }
+    })
+
+    it('matches the path that the service receives with include_service_path, and no other', async () => {
+      const paths = { '/api/books': { get: {} }, '/authors': { get: {} } }
+      const document = documentOf(paths, { servers: [{ url: 'https://a.test/v1' }] })
+      const config = await route.complete(
+        'oas-validation',
+        configOf(document, { include_service_path: true }),
+      )
+      route
+        .forward(plugin.gateway, {
+          url: `${plugin.upstream.url}/api`,
+          host: 'shop',
+          path: '/shop',
+          stripsPath: true,
+        })
+        .addPlugin('oas-validation', config)
+      const statusOf = async (path: string) =>
+        (await ask(plugin.gateway.port, path, { headers: ['Host', 'shop'] })).status
+      expect(await Promise.all(['/shop/books', '/shop/authors', '/shop/api/books'].map(statusOf))).deep.equal(
+        [200, 400, 400],
+      )
+      expect(await refusalOf(document, { include_service_path: true, include_base_path: true })).contain(
+        'only one of',
+      )
+    })
+
     it('lets an operation override the parameters of its path (Kong/go-apiops#207)', async () => {
       const limit = (maximum: number) => ({ in: 'query', name: 'limit', schema: { ...integer, maximum } })
       const item = { parameters: [inPath('id', integer), limit(1)], get: { parameters: [limit(9)] } }
@@ -153,6 +233,44 @@ describe('oas-validation', () => {
         expect(await send(`/?a=${value}`), value).equal('valid')
       for (const value of ['4', '5.5', 'yes', '', '1e999', '5000e-3'])
         expect(await send(`/?a=${value}`), value).match(/^400/)
+    })
+
+    it("accepts the booleans of Python's requests, and reports the type of an optional one", async () => {
+      await declare({ schema: { anyOf: [{ type: 'boolean' }, { type: 'null' }] } })
+      for (const value of ['True', 'False']) expect(await send(`/?a=${value}`), value).equal('valid')
+      expect(await send('/?a=TRUE')).equal('400 query parameter a must be a boolean or null')
+      await declare({ schema: { const: false } })
+      expect([await send('/?a=False'), await send('/?a=True')].map((text) => text === 'valid')).deep.equal([
+        true,
+        false,
+      ])
+    })
+
+    it('converts each item of a tuple by itself', async () => {
+      const declareTuple = (...items: Json[]) => declare({ explode: false, schema: { type: 'array', items } })
+      await declareTuple({ type: 'string' }, integer)
+      expect(await send('/?a=12,3')).equal('valid')
+      expect(await send('/?a=12,x')).match(/^400/)
+      await declareTuple({ type: 'string' }, integer, { minimum: 5, maxLength: 1 })
+      expect(await send('/?a=1,2,5')).equal('valid')
+      for (const query of ['a=1,2,4', 'a=1,2,55']) expect(await send(`/?${query}`), query).match(/^400/)
+    })
+
+    it('ignores the members beside the $ref of a parameter or a body, and warns', async () => {
+      const components = {
+        parameters: { L: { in: 'query', name: 'limit', schema: integer }, Partial: { schema: integer } },
+        requestBodies: { B: { content: { 'application/json': { schema: payment } } } },
+      }
+      const parameters = [
+        { $ref: '#/components/parameters/L', required: true },
+        { $ref: '#/components/parameters/Partial', in: 'query', name: 'page' },
+      ]
+      const requestBody = { $ref: '#/components/requestBodies/B', required: true }
+      const { config } = await use(documentOf({ '/': { post: { parameters, requestBody } } }, { components }))
+      expect(await post(undefined)).equal('valid')
+      for (const query of ['limit=x', 'page=x'])
+        expect(await send(`/?${query}`, [], { method: 'POST' })).match(/^400/)
+      expect((await compile(config as never))[0]?.message).contain('"required" beside $ref in POST /')
     })
 
     it('applies a schema that specifies no type', async () => {
@@ -390,6 +508,56 @@ describe('oas-validation', () => {
       expect(await post('{}')).equal('valid')
     })
 
+    it('recognizes a file behind $ref', async () => {
+      const schemas = { A: { $ref: '#/components/schemas/B' }, B: { type: 'string', format: 'binary' } }
+      const requestBody = bodyOf({ $ref: '#/components/schemas/A' }, '*/*')
+      await use(documentOf({ '/': { post: { requestBody } } }, { components: { schemas } }))
+      expect(await post('{}')).equal('valid')
+    })
+
+    it('requires no body for GET in OpenAPI 3.0', async () => {
+      const operation = { requestBody: bodyOf(payment) }
+      const paths = { '/': { get: operation, delete: operation } }
+      await use(documentOf(paths))
+      expect([await send('/'), await send('/', [], { method: 'DELETE' })]).deep.equal([
+        'valid',
+        '400 body is required',
+      ])
+      expect(await send('/', jsonType, { body: '{}' })).match(/^400 body must have/)
+      await use(documentOf(paths, { openapi: '3.1.0' }))
+      expect(await send('/')).equal('400 body is required')
+    })
+
+    it('chooses among the variants of a media type by their parameters', async () => {
+      const useVariants = (variants: Record<string, string | undefined>) => {
+        const content = Object.entries(variants).map(([parameters, name]) => [
+          `application/json${parameters}`,
+          name ? { schema: { required: [name] } } : {},
+        ])
+        return use(documentOf({ '/': { post: { requestBody: { content: Object.fromEntries(content) } } } }))
+      }
+      const postAs = (parameters: string) =>
+        post('{"name":1}', ['Content-Type', `application/json${parameters}`])
+      await useVariants({ '; version=1': 'name', '; version=2': 'first' })
+      for (const sent of ['', ';Version="1"', ';charset=utf-8;version=1'])
+        expect(await postAs(sent), sent).equal('valid')
+      expect(await postAs(';version=2')).equal('400 body must have the property "first"')
+      for (const sent of [';version=3', ';version=1;version=2'])
+        expect(await postAs(sent)).equal(
+          '400 Content-Type must be application/json; version=1 or application/json; version=2',
+        )
+
+      const { config } = await useVariants({ '': 'first', '; charset=utf-8': undefined })
+      for (const sent of ['', ';a=b']) expect(await postAs(sent), sent).match(/^400 body must have/)
+      expect(await postAs(';charset=utf-8')).equal('valid')
+      expect((await compile(config as never))[0]?.message).contain(
+        'application/json; charset=utf-8 body of POST /',
+      )
+
+      await useVariants({ '; version=1': 'name' })
+      expect(await postAs(';version=3')).equal('valid')
+    })
+
     it('streams an upload that no JSON schema applies to', async () => {
       const url = plugin.upstream.url
       const config = configOf(documentOf({ '/': { post: { requestBody: bodyOf({}, 'image/png') } } }))
@@ -475,10 +643,36 @@ describe('oas-validation', () => {
       })
     })
 
-    it('passes a preflight only if cors leaves it to the service', async () => {
+    const asking = (method: string) => ['Origin', 'https://a.test', 'Access-Control-Request-Method', method]
+
+    it('passes a preflight without a body for an operation', async () => {
       await use(payments)
-      const headers = ['Origin', 'https://a.test', 'Access-Control-Request-Method', 'POST']
-      expect(await send('/', headers, { method: 'OPTIONS' })).equal(noOperation)
+      const options = (headers: string[], path = '/', request: RawRequest = {}) =>
+        send(path, headers, { method: 'OPTIONS', ...request })
+      const headers = asking('POST')
+      expect(await options(headers)).equal('valid')
+      expect(await options(headers, '/other')).equal(noOperation)
+      expect(await options(headers, '/', { body: '{}' })).equal(noOperation)
+      expect(await send('/', headers, { method: 'DELETE' })).equal(noOperation)
+      for (const others of [
+        asking('PUT'),
+        headers.slice(2),
+        [...headers, ...asking('GET')],
+        [...headers, 'X-HTTP-Method-Override', 'POST'],
+      ])
+        expect(await options(others), `${others}`).equal(noOperation)
+    })
+
+    it('checks a preflight that another plugin turns into a POST', async () => {
+      await use(payments)
+      await besides('request-transformer', { http_method: 'POST' }, async () => {
+        expect(await send('/', asking('POST'), { method: 'OPTIONS' })).equal(noOperation)
+      })
+    })
+
+    it('passes any preflight that cors leaves to the service', async () => {
+      await use(payments)
+      const headers = asking('PUT')
       await besides('cors', { preflight_continue: true }, async () => {
         expect(await send('/', headers, { method: 'OPTIONS' })).equal('valid')
         expect(await send('/', headers, { method: 'OPTIONS', body: '{}' })).equal(noOperation)
@@ -530,6 +724,7 @@ describe('oas-validation', () => {
       'no operation': [documentOf({}), 'no operations'],
       'too much JSON': [{ ...payments, x: 'x'.repeat(2 ** 21) }, 'larger than 2 MiB'],
       'too much YAML': [`${yaml}#${'x'.repeat(2 ** 19)}`, 'larger than 512 KiB'],
+      'UTF-16 that was read as UTF-8': [Buffer.from(`\ufeff${yaml}`, 'utf16le').toString(), 'is in UTF-16'],
       'a file name @slow': ['openapi.yaml', 'not its file name'],
       'several YAML documents @slow': [`${yaml}---\n${yaml}`, 'several documents'],
       'tabs in YAML @slow': ['openapi: 3.0.0\npaths:\n\t/: {}', 'invalid YAML at line 3'],
@@ -589,6 +784,18 @@ describe('oas-validation', () => {
       expect(
         await send('/;id=1', ['Content-Type', 'application/xml'], { method: 'POST', body: '<a/>' }),
       ).equal('valid')
+    })
+
+    it('skips the patterns that it cannot run only if asked to, and lists them', async () => {
+      const properties = { price: { pattern: '^(?!^[-+.]*$)\\d*$', maxLength: 3 }, id: { pattern: '^\\d$' } }
+      const document = documentOf({ '/': { post: { requestBody: bodyOf({ properties }) } } })
+      expect(await refusalOf(document)).contain('set skip_unsupported_patterns')
+      const { config } = await use(document, { skip_unsupported_patterns: true })
+      expect((await compile(config as never)).map(({ message }) => message)).deep.equal([
+        'these patterns are not checked: #/paths/~1/post/requestBody/content/application~1json/schema/properties/price/pattern',
+      ])
+      expect(await post('{"price":"x"}')).equal('valid')
+      for (const body of ['{"price":"1234"}', '{"id":"x"}']) expect(await post(body), body).match(/^400/)
     })
 
     it('returns 503 for a stored document that it cannot run, except in notify-only mode', async () => {

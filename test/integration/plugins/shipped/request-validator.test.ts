@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import type { Json, JsonObject } from '../../../../src/base/json.ts'
+import { compile } from '../../../../src/plugins/shipped/request-validator/validator.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { jsonType, validationResultOf } from '../../../support/plugins/validator-trial.ts'
 import { route } from '../../../support/proxy/models.ts'
@@ -31,6 +32,22 @@ describe('request-validator', () => {
     expect(await post(1, [...jsonType, 'A', 'x'])).equal("400 request param doesn't conform to schema")
     expect(await postAs('text/plain')).equal('400 specified Content-Type is not allowed')
     expect(await validationResultOf(plugin, '/')).equal("400 request body doesn't conform to schema")
+  })
+
+  it('skips the patterns that it cannot run if asked to, and warns of them and of another draft', async () => {
+    const schema = { $schema: 'http://json-schema.org/draft-07/schema#', pattern: '(?!a)', maxLength: 1 }
+    const parameter_schema = [{ in: 'query', name: 'a', schema: '{"pattern":"(?!a)"}' }]
+    const { config } = await use(schema, { parameter_schema, skip_unsupported_patterns: true })
+    expect([await post('a'), await post('ab')]).deep.equal([
+      'valid',
+      '400 body must have at most 1 character',
+    ])
+    expect((await compile(config as never)).map(({ message }) => message)).deep.equal([
+      'these patterns are not checked: #/pattern',
+      'these parts are not checked: keywords of draft 7 that draft 4 lacks (#/$schema)',
+      'these patterns are not checked: query parameter a at #/pattern',
+    ])
+    expect(await plugin.refusalOf({ parameter_schema })).contain('set skip_unsupported_patterns')
   })
 
   it('uses the draft that is configured, and accepts nullable in each', async () => {

@@ -1,6 +1,6 @@
-// Keywords for arrays, apart from a plain `items` and the length, which ajv checks.
-import { type Check, type Compile, type Evaluated, nestedViolation, violation } from './check.ts'
-import type { SchemaNode } from './schema-node.ts'
+// Keywords for arrays, apart from those in basic-check.ts.
+import { type Check, type Evaluated, nestedViolation, violation } from './check.ts'
+import type { Compile, SchemaNode } from './schema-node.ts'
 
 export function arrayChecks(node: SchemaNode, compile: Compile) {
   return [tuple(node, compile), contains(node, compile)]
@@ -35,19 +35,23 @@ function contains(node: SchemaNode, compile: Compile): Check | undefined {
   const tooFew = violation('contains', `must have ${min} or more items that match "contains"`)
   const tooMany = violation('maxContains', `must have ${max} or fewer items that match "contains"`)
   const evaluatesItems = node.document.draft >= 2020
+  const { unchecked } = node.document
 
   return (value, steps, evaluated) => {
     if (!Array.isArray(value)) return undefined
-    let count = 0
+    let [certain, possible] = [0, 0]
     for (let index = 0; index < value.length; index++) {
-      if (count >= min && max === Infinity && !evaluated) break
+      if ((unchecked.pass ? possible : certain) >= min && max === Infinity && !evaluated) break
       steps.spend(evaluated ? 1 : 1 / 4)
-      if (check(value[index], steps)) continue
-      count++
-      if (evaluatesItems) evaluated?.add(index)
+      const outcome = unchecked.outcomeOf(check, value[index], steps)
+      if (outcome === 'fails') continue
+      possible++
+      if (outcome === 'matches') certain++
+      if (evaluatesItems && (unchecked.pass || outcome === 'matches')) evaluated?.add(index)
     }
-    if (count < min) return tooFew
-    return count > max ? tooMany : undefined
+    const [highest, lowest] = unchecked.pass ? [possible, certain] : [certain, possible]
+    if (highest < min) return tooFew
+    return lowest > max ? tooMany : undefined
   }
 }
 

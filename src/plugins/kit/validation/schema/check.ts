@@ -1,6 +1,5 @@
 // The functions that schemas are compiled to, and their results.
 import type { Json } from '../../../../base/json.ts'
-import type { SchemaNode } from './schema-node.ts'
 import type { StepBudget } from './step-budget.ts'
 
 export interface SchemaViolation {
@@ -11,6 +10,8 @@ export interface SchemaViolation {
   readonly keyword: string
   /** A short predicate, such as `must be an integer`. It contains nothing from the value. */
   readonly rule: string
+  /** If the value itself has the wrong type, the allowed ones as `typeBits`. */
+  readonly types?: number
 }
 
 /**
@@ -21,9 +22,6 @@ export type Evaluated = Set<string | number>
 
 /** Returns the first violation. If `evaluated` is given, the check adds the parts that it covers. */
 export type Check = (value: Json, steps: StepBudget, evaluated?: Evaluated) => SchemaViolation | undefined
-
-/** Compiles a subschema. */
-export type Compile = (node: SchemaNode) => Check
 
 /** Rules end up in responses and reports, which must stay short. */
 const quotedCharsMax = 80

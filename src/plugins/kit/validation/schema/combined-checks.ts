@@ -1,7 +1,7 @@
 // Keywords that apply other schemas to the same value.
 import { isObject } from '../../../../base/json.ts'
-import { attempt, type Check, type Compile, sequence, violation } from './check.ts'
-import type { SchemaNode } from './schema-node.ts'
+import { attempt, type Check, sequence, violation } from './check.ts'
+import type { Compile, SchemaNode } from './schema-node.ts'
 import { unionCheck } from './union-check.ts'
 
 /**
@@ -30,7 +30,8 @@ function negation(node: SchemaNode, compileTest: Compile): Check | undefined {
   if (!schema) return undefined
   const check = compileTest(schema)
   const matched = violation('not', 'must not match the schema in "not"')
-  return (value, steps) => (check(value, steps) ? undefined : matched)
+  const { unchecked } = node.document
+  return (value, steps) => (unchecked.assuming(!unchecked.pass, check, value, steps) ? undefined : matched)
 }
 
 function conditional(node: SchemaNode, compile: Compile, compileTest: Compile): Check | undefined {
@@ -38,8 +39,13 @@ function conditional(node: SchemaNode, compile: Compile, compileTest: Compile): 
   if (!schema) return undefined
   const condition = compileTest(schema)
   const [ifValid, ifInvalid] = [node.child('then'), node.child('else')].map((next) => next && compile(next))
+  const { unchecked } = node.document
   return (value, steps, evaluated) => {
-    const check = attempt(condition, value, steps, evaluated) ? ifInvalid : ifValid
-    return check?.(value, steps, evaluated)
+    const outcome = unchecked.outcomeOf(condition, value, steps, evaluated)
+    if (outcome !== 'unknown') return (outcome === 'matches' ? ifValid : ifInvalid)?.(value, steps, evaluated)
+    const [first, second] = [ifValid, ifInvalid].map(
+      (check) => check && attempt(check, value, steps, unchecked.pass ? evaluated : undefined),
+    )
+    return unchecked.pass ? second && first : (first ?? second)
   }
 }

@@ -19,13 +19,13 @@ export const drafts = {
 export type Dialect = keyof typeof drafts
 
 export const typeNames = {
-  null: 'null',
   boolean: 'a boolean',
   integer: 'an integer',
   number: 'a number',
   string: 'a string',
   array: 'an array',
   object: 'an object',
+  null: 'null',
 }
 
 const knownMetaSchema =
@@ -89,6 +89,7 @@ const table = {
   minLength: [count],
   maxLength: [count],
   pattern: [text],
+  format: [anything],
   minItems: [count],
   maxItems: [count],
   uniqueItems: [flag],
@@ -140,6 +141,12 @@ export function readKeywords(source: JsonObject, draft: number, pointer: string)
     keywords[name] = value
   }
   return keywords
+}
+
+/** Returns undefined for a URI that names no draft, such as that of OpenAPI's own dialect. */
+export function draftOf(metaSchemaUri: Json | undefined): number | undefined {
+  const [, draft] = /json-schema\.org\/draft[-/](\d+)/.exec(JSON.stringify(metaSchemaUri ?? '')) ?? []
+  return draft === undefined ? undefined : Number(draft)
 }
 
 function shape<T>(problem: string, fits: (value: Json) => boolean): Shape<T> {

@@ -1,20 +1,17 @@
-// Keywords that go through the properties of an object. ajv's versions put the client's names into errors,
-// skip `__proto__`, and do not count their work.
+// Keywords for objects, apart from those in basic-check.ts.
 import { isObject, type Json, type JsonObject } from '../../../../base/json.ts'
-import { type Check, type Compile, nestedViolation, quote, violation } from './check.ts'
+import { type Check, nestedViolation, quote, violation } from './check.ts'
 import { ifPresent } from './combined-checks.ts'
-import { childPointer } from './json-pointer.ts'
-import type { SchemaNode } from './schema-node.ts'
+import type { Compile, SchemaNode } from './schema-node.ts'
 import type { StepBudget } from './step-budget.ts'
+import { unproven } from './unchecked-keywords.ts'
 
-/** @param named  the entries of `properties` that ajv does not check */
-export function objectChecks(node: SchemaNode, named: [string, SchemaNode][], compile: Compile) {
+export function objectChecks(node: SchemaNode, compile: Compile) {
   const { dependencies, dependentRequired = dependencies } = node.keywords
   const dependent = Object.entries(dependentRequired ?? {}).filter(([, names]) => Array.isArray(names))
   return [
     propertyCount(node),
     ...dependent.map(([name, names]) => ifPresent(name, requiredWith(name, names as string[]))),
-    ...named.map(([name, schema]) => ifPresent(name, namedProperty(name, compile(schema)))),
     propertyNames(node, compile),
     otherProperties(node, compile),
   ]
@@ -69,14 +66,6 @@ function requiredWith(trigger: string, names: readonly string[]): Check {
   }
 }
 
-function namedProperty(name: string, check: Check): Check {
-  const path = childPointer('', name)
-  return (value, steps) => {
-    const found = check((value as JsonObject)[name] as Json, steps)
-    return found && nestedViolation(path, found)
-  }
-}
-
 function propertyNames(node: SchemaNode, compile: Compile): Check | undefined {
   const schema = node.child('propertyNames')
   if (!schema) return undefined
@@ -97,14 +86,21 @@ function otherProperties(node: SchemaNode, compile: Compile): Check | undefined 
   }))
   if (!additional && patterns.length === 0) return undefined
   const declared = new Set(Object.keys(node.keywords.properties ?? {}))
+  const { unchecked } = node.document
+  const skipped = patterns.filter(({ matches }) => !matches).map(({ check }) => check)
 
   return eachProperty((name, member, steps, evaluated) => {
     let covered = declared.has(name)
     for (const { matches, check } of patterns) {
-      if (!matches(name, steps)) continue
+      if (!matches?.(name, steps)) continue
       covered = true
       const found = check(member, steps)
       if (found) return nestedViolation('/*', found)
+    }
+    // The name may or may not match a skipped pattern, so the worse or the better case counts.
+    if (skipped.length > 0) {
+      if (!unchecked.apply()) covered ||= skipped.some((check) => !check(member, steps))
+      else if (skipped.some((check) => check(member, steps))) return unproven
     }
     if (covered || additional) evaluated?.add(name)
     return covered ? undefined : additional?.(member, steps)

@@ -15,29 +15,48 @@ const instructionsPerDocumentMax = 200_000
 
 /** The patterns of one document. Each is compiled once. */
 export class PatternMatchers {
-  readonly #matchers = new Map<string, Matcher>()
+  /** The locations of the patterns that have been skipped. */
+  readonly skipped = new Set<string>()
+  readonly #skipsUnsupported: boolean
+  readonly #matchers = new Map<string, Matcher | undefined>()
   #instructions = 0
 
-  /** @throws {UnsupportedSchema} */
-  get(source: string, pointer: string): Matcher {
-    try {
-      return this.#matchers.get(source) ?? this.#add(source)
-    } catch (error) {
-      const reason = (error as Error).message.slice(0, 200)
-      throw new UnsupportedSchema(pointer, `the pattern is not supported: ${reason}`)
-    }
+  constructor(skipsUnsupported = false) {
+    this.#skipsUnsupported = skipsUnsupported
   }
 
-  #add(source: string): Matcher {
-    if (source.length > patternCharsMax) throw new SyntaxError(`longer than ${patternCharsMax} characters`)
-    const program = loadRe2().RE2JS.compile(translatePattern(source)).re2().prog as Program
-    if (this.#instructions + program.inst.length > instructionsPerDocumentMax) {
-      throw new SyntaxError("the document's patterns have too many repetitions; use maxLength instead")
-    }
-    this.#instructions += program.inst.length
-    const simulation = new PatternSimulation(program)
-    const matcher: Matcher = (text, steps) => simulation.matches(text, steps)
-    this.#matchers.set(source, matcher)
+  /**
+   * Returns undefined for a pattern that is skipped.
+   * @throws {UnsupportedSchema}
+   */
+  get(source: string, pointer: string): Matcher | undefined {
+    if (!this.#matchers.has(source)) this.#matchers.set(source, this.#compile(source, pointer))
+    const matcher = this.#matchers.get(source)
+    if (!matcher) this.skipped.add(pointer)
     return matcher
   }
+
+  #compile(source: string, pointer: string): Matcher | undefined {
+    let simulation: PatternSimulation
+    try {
+      simulation = simulationOf(source)
+    } catch (error) {
+      if (this.#skipsUnsupported) return undefined
+      const reason = (error as Error).message.slice(0, 200)
+      const hint = 'set skip_unsupported_patterns to check everything else'
+      throw new UnsupportedSchema(pointer, `the pattern is not supported: ${reason}; ${hint}`)
+    }
+    // Workers compile operations in any order, so skipping these would differ from the write's warning.
+    if (this.#instructions + simulation.size > instructionsPerDocumentMax) {
+      const reason = "the document's patterns have too many repetitions; use maxLength instead"
+      throw new UnsupportedSchema(pointer, reason)
+    }
+    this.#instructions += simulation.size
+    return (text, steps) => simulation.matches(text, steps)
+  }
+}
+
+function simulationOf(source: string): PatternSimulation {
+  if (source.length > patternCharsMax) throw new SyntaxError(`longer than ${patternCharsMax} characters`)
+  return new PatternSimulation(loadRe2().RE2JS.compile(translatePattern(source)).re2().prog as Program)
 }

@@ -17,9 +17,12 @@ interface Instruction {
   matchRune(codePoint: number): boolean
 }
 
-/** Operations from `firstRune` on consume a character. The others that are not listed do nothing. */
-const op = { alt: 1, altMatch: 2, emptyWidth: 4, fail: 5, match: 6, firstRune: 8 }
-const at = { lineStart: 1, lineEnd: 2, textStart: 4, textEnd: 8, wordBoundary: 16 }
+/**
+ * Operations from `firstRune` to `lastRune` consume a character, and 3 and 7 do nothing. re2js does not
+ * export these numbers, so package.json pins its version.
+ */
+const op = { alt: 1, altMatch: 2, emptyWidth: 4, fail: 5, match: 6, firstRune: 8, lastRune: 11 }
+const at = { lineStart: 1, lineEnd: 2, textStart: 4, textEnd: 8, wordBoundary: 16, noWordBoundary: 32 }
 
 const instructionsPerStep = 10
 const endOfText = -1
@@ -34,12 +37,20 @@ export class PatternSimulation {
   #current: Int32Array
   #next: Int32Array
 
+  /** @throws {SyntaxError} for an instruction that this class cannot run, such as that of a lookbehind */
   constructor(program: Program) {
+    const unknown = program.inst.find((instruction) => !isKnown(instruction))
+    if (unknown) throw new SyntaxError(`it needs the unknown instruction ${unknown.op}`)
     this.#program = program
     this.#isAnchored = (program.startCond() & at.textStart) !== 0
     this.#lastRounds = new Float64Array(program.inst.length)
     this.#current = new Int32Array(program.inst.length + 1)
     this.#next = new Int32Array(program.inst.length + 1)
+  }
+
+  /** The number of instructions. */
+  get size(): number {
+    return this.#program.inst.length
   }
 
   /** Reports whether the pattern occurs anywhere in the text. */
@@ -90,6 +101,10 @@ export class PatternSimulation {
     this.#next = current
     return survivors
   }
+}
+
+function isKnown({ op: code, arg }: Instruction): boolean {
+  return code === op.emptyWidth ? Object.values(at).includes(arg) : code >= op.alt && code <= op.lastRune
 }
 
 /** Evaluates an assertion such as `^` or `\b`. */

@@ -1,5 +1,5 @@
 // Rejects references that would recurse forever, or deeply, without descending into the value.
-import { hasDiscriminator } from './discriminator.ts'
+import { declaredProperty } from './discriminator.ts'
 import { UnsupportedSchema } from './errors.ts'
 import type { SchemaNode } from './schema-node.ts'
 
@@ -35,7 +35,7 @@ function longestChain(node: SchemaNode, trail: readonly SchemaNode[]): number {
 
 /** The branches of a discriminator may include their parent, since `unionCheck` ends that cycle. */
 function appliedToSameValue(node: SchemaNode): SchemaNode[] {
-  const unions = (['anyOf', 'oneOf'] as const).filter((keyword) => !hasDiscriminator(node, keyword))
+  const unions = declaredProperty(node) === undefined ? (['anyOf', 'oneOf'] as const) : []
   const lists = (['allOf', 'dependencies', 'dependentSchemas'] as const).flatMap((name) =>
     node.children(name),
   )

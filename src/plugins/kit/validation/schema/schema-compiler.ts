@@ -1,19 +1,18 @@
-// Compiles JSON Schemas to functions whose work is counted in steps. ajv generates the code for types,
-// limits, `required`, `properties` and `items`. The other keywords are plain functions in the files beside
-// this one, since ajv cannot bound their work.
+// Compiles JSON Schemas to functions whose work is counted in steps.
 import { systemClock } from '../../../../base/clock.ts'
 import { yieldToEventLoop } from '../../../../base/event-loop.ts'
-import { isObject, type Json } from '../../../../base/json.ts'
-import { arrayChecks, isTuple, unevaluatedItems } from './array-checks.ts'
-import { attempt, type Check, type Compile, type SchemaViolation, sequence, violation } from './check.ts'
-import { type AjvSchema, CodeGenerator, isPlainName, typeAndLimits, withSteps } from './code-generator.ts'
+import type { Json } from '../../../../base/json.ts'
+import { arrayChecks, unevaluatedItems } from './array-checks.ts'
+import { basicCheck } from './basic-check.ts'
+import { attempt, type Check, type SchemaViolation, sequence, violation } from './check.ts'
 import { combinedChecks } from './combined-checks.ts'
+import { reportLoneDiscriminator } from './discriminator.ts'
 import { StepsExceeded, UnsupportedSchema } from './errors.ts'
 import type { Dialect } from './keywords.ts'
 import { objectChecks, unevaluatedProperties } from './object-checks.ts'
 import { namesAffecting, readOnlyNames, requiredNames } from './read-only.ts'
 import { checkReferenceChains } from './reference-chains.ts'
-import { SchemaDocument, SchemaNode } from './schema-node.ts'
+import { type Compile, SchemaDocument, SchemaNode, type SchemaOptions } from './schema-node.ts'
 import type { StepBudget } from './step-budget.ts'
 import { valueChecks } from './value-checks.ts'
 
@@ -22,17 +21,15 @@ export type { Dialect, SchemaViolation }
 /** @throws {StepsExceeded} */
 export type Validate = (value: Json, steps: StepBudget) => SchemaViolation | undefined
 
-export interface CompilerOptions {
-  readonly dialect: Dialect
-  /** Whether `minLength` and `maxLength` also limit arrays. */
-  readonly arrayLengthCompat?: boolean
-  /**
-   * Finds the same errors, but leaves out ajv's code, which cannot fail and takes most of the time and
-   * memory. The results must not be used on requests.
-   */
-  readonly isDryRun?: boolean
+export interface CompilerOptions extends SchemaOptions {
   /** Called before each pause. It can abort the compilation by throwing. */
   readonly onPause?: () => void
+}
+
+/** What the compiled schemas do not check, with locations in the document. */
+export interface Unchecked {
+  readonly parts: Iterable<string>
+  readonly patterns: Iterable<string>
 }
 
 /** A schema that is compiled in a step of its own, after the one that refers to it. */
@@ -42,13 +39,6 @@ interface Target {
   check?: Check
 }
 
-/** How many more subschemas fit into the function that ajv is about to generate. */
-interface InlineBudget {
-  schemas: number
-}
-
-/** ajv nests one block per subschema, and V8 does not optimize large functions. */
-const schemasPerFunction = 100
 /** A schema is compiled once per combination of read-only properties, and those can multiply. */
 const targetsMax = 20_000
 /** The subschemas beyond this number are left to later steps, so that a step takes a few milliseconds. */
@@ -59,8 +49,6 @@ const notAllowed = violation('false', 'must not be present')
 
 export class SchemaCompiler {
   readonly #document: SchemaDocument
-  readonly #arrayLengthCompat: boolean
-  readonly #generator: CodeGenerator | undefined
   readonly #onPause: (() => void) | undefined
   readonly #compiled = new Map<string, Target>()
   /** Targets move to `#compiled` only if the whole call succeeds, since they may refer to each other. */
@@ -72,10 +60,12 @@ export class SchemaCompiler {
 
   /** @param document  the root that references resolve against: an OpenAPI document, or the schema itself */
   constructor(document: Json, options: CompilerOptions) {
-    this.#document = new SchemaDocument(document, options.dialect)
-    this.#arrayLengthCompat = options.arrayLengthCompat ?? false
-    this.#generator = options.isDryRun ? undefined : new CodeGenerator()
+    this.#document = new SchemaDocument(document, options)
     this.#onPause = options.onPause
+  }
+
+  get unchecked(): Unchecked {
+    return { parts: this.#document.uncheckedParts, patterns: this.#document.patterns.skipped }
   }
 
   /**
@@ -130,64 +120,31 @@ export class SchemaCompiler {
   #check(node: SchemaNode, inherited: readonly string[] = []): Check {
     if (--this.#schemasLeftInStep < 0) return this.#defer({ node, readOnly: inherited })
     if (node.isFalse) return sequence([() => notAllowed])
-    const { schema, checks } = this.#split(node, inherited, { schemas: schemasPerFunction })
-    const generated = Object.keys(schema).length > 0 ? [this.#generator?.generate(schema)] : []
+    const { $schema, nullable } = node.keywords
+    if ($schema) node.document.reportOtherDraft($schema, `${node.pointer}/$schema`)
+    const readOnly = readOnlyNames(node, inherited)
     const unevaluated = [unevaluatedProperties(node, this.#nested), unevaluatedItems(node, this.#nested)]
-    const all = [...generated, ...checks, evaluatedMarker(node), ...unevaluated].filter((check) => !!check)
-    const check = unevaluated.some(Boolean) ? withOwnEvaluated(sequence(all)) : sequence(all)
-    if (!node.keywords.nullable) return check
-    return (value, steps, evaluated) => (value === null ? acceptNull(steps) : check(value, steps, evaluated))
+    const others = [
+      this.#reference(node, readOnly),
+      ...valueChecks(node),
+      ...objectChecks(node, this.#nested),
+      ...arrayChecks(node, this.#nested),
+      ...combinedChecks(node, (part) => this.#check(part, readOnly), this.#nested),
+      ...unevaluated,
+    ].filter((check) => !!check)
+    const rest = others.length > 1 ? sequence(others) : others[0]
+    const basic = basicCheck(node, requiredNames(node, readOnly), this.#nested, rest)
+    const check = unevaluated.some(Boolean) ? withOwnEvaluated(basic) : basic
+    return nullable ? orNull(check) : check
   }
 
   readonly #nested: Compile = (node) => this.#check(node)
-
-  /** Divides the keywords of a schema into those for ajv and the rest. */
-  #split(
-    node: SchemaNode,
-    inherited: readonly string[],
-    budget: InlineBudget,
-  ): { schema: AjvSchema; checks: Check[] } {
-    const readOnly = readOnlyNames(node, inherited)
-    const schema = typeAndLimits(node, this.#arrayLengthCompat)
-    const required = requiredNames(node, readOnly)
-    if (required.length > 0) schema.required = required
-
-    const inlined: Record<string, AjvSchema> = {}
-    const named: [string, SchemaNode][] = []
-    for (const [name, property] of node.entries('properties')) {
-      if (budget.schemas > 0 && isPlainName(name)) inlined[name] = this.#inline(property, budget)
-      else named.push([name, property])
-    }
-    if (Object.keys(inlined).length > 0) schema.properties = inlined
-    const items = isTuple(node) ? undefined : node.child('items')
-    if (items) schema.items = this.#inline(items, budget)
-
-    const checks = [
-      this.#reference(node, readOnly),
-      ...valueChecks(node),
-      ...objectChecks(node, named, this.#nested),
-      ...arrayChecks(node, this.#nested),
-      ...combinedChecks(node, (part) => this.#check(part, readOnly), this.#nested),
-    ]
-    return { schema, checks: checks.filter((check) => !!check) }
-  }
-
-  /** Returns a subschema as a part of its parent's function. */
-  #inline(node: SchemaNode, budget: InlineBudget): AjvSchema {
-    const { nullable, unevaluatedItems, unevaluatedProperties } = node.keywords
-    const needsOwnCheck =
-      node.isFalse || nullable || (unevaluatedItems ?? unevaluatedProperties) !== undefined
-    if (--budget.schemas < 0 || needsOwnCheck) return { check: this.#check(node) }
-    this.#schemasLeftInStep--
-    const { schema, checks } = this.#split(node, [], budget)
-    if (checks.length > 0) schema.check = checks.length === 1 ? (checks[0] as Check) : sequence(checks)
-    return withSteps(schema)
-  }
 
   #reference(from: SchemaNode, inherited: readonly string[]): Check | undefined {
     const node = from.target()
     if (!node) return undefined
     checkReferenceChains(node)
+    reportLoneDiscriminator(from, node)
     const readOnly = namesAffecting(node, inherited)
     const key = JSON.stringify([node.pointer, readOnly])
     const known = this.#compiled.get(key) ?? this.#pending.get(key)
@@ -210,27 +167,14 @@ function checkOf(target: Target): Check {
   return (value, steps, evaluated) => (target.check as Check)(value, steps, evaluated)
 }
 
-/** Returns a check that records what `properties` and a plain `items` cover, which ajv does not report. */
-function evaluatedMarker(node: SchemaNode): Check | undefined {
-  const names = Object.keys(node.keywords.properties ?? {})
-  const coversItems = node.keywords.items !== undefined && !isTuple(node)
-  if (node.document.draft < 2019 || (names.length === 0 && !coversItems)) return undefined
-  return (value, steps, evaluated) => {
-    if (!evaluated) return undefined
-    const keys = isObject(value) ? names : Array.isArray(value) && coversItems ? [...value.keys()] : []
-    steps.spend(keys.length / 2)
-    for (const key of keys) evaluated.add(key)
-    return undefined
-  }
-}
-
 /** `unevaluatedProperties` and `unevaluatedItems` see only what their own schema has evaluated. */
 function withOwnEvaluated(check: Check): Check {
   return (value, steps, evaluated) => attempt(check, value, steps, evaluated ?? new Set())
 }
 
-function acceptNull(steps: StepBudget): undefined {
-  steps.spend(1 / 4)
+function orNull(check: Check): Check {
+  return (value, steps, evaluated) =>
+    value === null ? void steps.spend(1 / 4) : check(value, steps, evaluated)
 }
 
 /**

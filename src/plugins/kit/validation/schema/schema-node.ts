@@ -1,24 +1,51 @@
 // A schema at its location in a document, with accessors for its subschemas and for the target of its `$ref`.
 import { isObject, type Json, type JsonObject } from '../../../../base/json.ts'
+import type { Check } from './check.ts'
 import { UnsupportedSchema } from './errors.ts'
 import { childAt, childPointer, referenceKeys, resolveReference } from './json-pointer.ts'
-import { type Dialect, drafts, type Keyword, type Keywords, readKeywords } from './keywords.ts'
+import { type Dialect, draftOf, drafts, type Keyword, type Keywords, readKeywords } from './keywords.ts'
 import { PatternMatchers } from './pattern-matchers.ts'
+import { UncheckedKeywords } from './unchecked-keywords.ts'
 
 /** Compiling is recursive. Real schemas nest about 20 levels between references. */
 const nestingMax = 128
 
+/** Compiles a subschema. */
+export type Compile = (node: SchemaNode) => Check
+
+export interface SchemaOptions {
+  readonly dialect: Dialect
+  /** Whether `minLength` and `maxLength` also limit arrays. */
+  readonly arrayLengthCompat?: boolean
+  /** Whether a pattern that cannot be run is left unchecked, instead of failing the compilation. */
+  readonly skipsUnsupportedPatterns?: boolean
+}
+
 export class SchemaDocument {
+  readonly options: SchemaOptions
   readonly draft: number
   readonly isOpenApi: boolean
-  readonly patterns = new PatternMatchers()
+  readonly patterns: PatternMatchers
+  readonly unchecked = new UncheckedKeywords()
+  /** The rules that compiled schemas have but do not apply, for the warning of a write. */
+  readonly uncheckedParts = new Set<string>()
   readonly #root: Json
   readonly #targets = new Map<string, SchemaNode>()
 
-  constructor(root: Json, dialect: Dialect) {
+  constructor(root: Json, options: SchemaOptions) {
     this.#root = root
-    this.draft = drafts[dialect]
-    this.isOpenApi = dialect.startsWith('openapi')
+    this.options = options
+    this.draft = drafts[options.dialect]
+    this.isOpenApi = options.dialect.startsWith('openapi')
+    this.patterns = new PatternMatchers(options.skipsUnsupportedPatterns)
+    if (this.isOpenApi) this.reportOtherDraft(childAt(root, 'jsonSchemaDialect'), '#/jsonSchemaDialect')
+  }
+
+  /** All schemas of a document are read in one draft, whatever they declare. */
+  reportOtherDraft(metaSchemaUri: Json | undefined, pointer: string): void {
+    const declared = draftOf(metaSchemaUri) ?? this.draft
+    if (declared !== this.draft)
+      this.uncheckedParts.add(`keywords of draft ${declared} that draft ${this.draft} lacks (${pointer})`)
   }
 
   /** Returns the same node for all references to one location. */

@@ -1,52 +1,81 @@
-// `anyOf` and `oneOf`. ajv's versions keep the errors of all branches, which takes quadratic time.
+// `anyOf` and `oneOf`.
 import { isObject, type Json } from '../../../../base/json.ts'
-import {
-  attempt,
-  type Check,
-  type Compile,
-  nestedViolation,
-  quote,
-  type SchemaViolation,
-  violation,
-} from './check.ts'
-import { type Discriminator, readDiscriminator, tagOf, type UnionKeyword } from './discriminator.ts'
+import { attempt, type Check, nestedViolation, quote, type SchemaViolation, violation } from './check.ts'
+import { type Discriminator, foldName, readDiscriminator, tagOf, type UnionKeyword } from './discriminator.ts'
 import { StepsExceeded } from './errors.ts'
 import { childPointer } from './json-pointer.ts'
-import type { SchemaNode } from './schema-node.ts'
+import type { Compile, SchemaNode } from './schema-node.ts'
+import { type UncheckedKeywords, unproven } from './unchecked-keywords.ts'
+import { typeViolation } from './value-types.ts'
 
 export function unionCheck(node: SchemaNode, keyword: UnionKeyword, compile: Compile): Check | undefined {
   if (!node.keywords[keyword]) return undefined
   const branches = node.children(keyword).map(compile)
   const discriminator = readDiscriminator(node, keyword)
-  if (discriminator) return oncePerValue(selectBranch(keyword, branches, discriminator))
-  return withRecursionAdvice(keyword, tryBranches(keyword, branches))
+  const { unchecked } = node.document
+  const union = (among: readonly Check[]) =>
+    keyword === 'anyOf' || among.length === 1 ? anyBranch(keyword, among) : oneBranch(among, unchecked)
+  if (discriminator) return oncePerValue(selectBranch(keyword, branches, discriminator, union))
+  return withRecursionAdvice(keyword, union(branches))
 }
 
-function tryBranches(keyword: UnionKeyword, branches: readonly Check[]): Check {
-  const noMatch = violation(keyword, `must match one of the schemas in ${keyword}`)
-  const severalMatches = violation(keyword, 'must match only one of the schemas in oneOf')
+const noMatch = {
+  anyOf: violation('anyOf', 'must match one of the schemas in anyOf'),
+  oneOf: violation('oneOf', 'must match one of the schemas in oneOf'),
+}
+const severalMatches = violation('oneOf', 'must match only one of the schemas in oneOf')
+
+function anyBranch(keyword: UnionKeyword, branches: readonly Check[]): Check {
   return (value, steps, evaluated) => {
-    let matches = 0
-    const nearMisses: SchemaViolation[] = []
+    const misses: SchemaViolation[] = []
     for (const branch of branches) {
       const found = attempt(branch, value, steps, evaluated)
-      if (found) {
-        steps.spend(1 + found.location.length / 64)
-        if (branches.length === 1 || !isOtherKind(found)) nearMisses.push(found)
-        continue
-      }
-      matches++
-      if (keyword === 'anyOf' && !evaluated) return undefined
-      if (keyword === 'oneOf' && matches > 1) return severalMatches
+      if (!found && !evaluated) return undefined
+      if (!found) continue
+      steps.spend(1 + found.location.length / 64)
+      misses.push(found)
     }
-    if (matches > 0) return undefined
-    return nearMisses.length === 1 ? nearMisses[0] : noMatch
+    return misses.length < branches.length ? undefined : (likelyCause(misses) ?? noMatch[keyword])
   }
 }
 
-/** The client did not mean a branch that has another type, or another constant in a direct property. */
-function isOtherKind({ keyword, location }: SchemaViolation): boolean {
-  if (keyword === 'type') return location === ''
+/** A branch that matches only if its unchecked keywords pass does not count as a second match. */
+function oneBranch(branches: readonly Check[], unchecked: UncheckedKeywords): Check {
+  return (value, steps, evaluated) => {
+    const misses: SchemaViolation[] = []
+    const unconfirmed: Check[] = []
+    let certain = 0
+    for (const branch of branches) {
+      const { uses, pass } = unchecked
+      const found = unchecked.assuming(true, branch, value, steps, pass ? evaluated : undefined)
+      if (found) {
+        steps.spend(1 + found.location.length / 64)
+        misses.push(found)
+      } else if (unchecked.uses !== uses || (evaluated && !pass)) unconfirmed.push(branch)
+      else if (++certain > 1) return severalMatches
+    }
+    const matches = certain + unconfirmed.length
+    if (matches === 0) return likelyCause(misses) ?? noMatch.oneOf
+    if (!unchecked.pass) return matches > 1 ? unproven : unconfirmed[0]?.(value, steps, evaluated)
+    if (matches === 1) return undefined
+    for (const branch of unconfirmed)
+      if (!unchecked.assuming(false, branch, value, steps) && ++certain > 1) return severalMatches
+    return undefined
+  }
+}
+
+/**
+ * Returns the violation of the only branch that the client can have meant. It did not mean one that has
+ * another type, or another constant in a direct property.
+ */
+function likelyCause(misses: readonly SchemaViolation[]): SchemaViolation | undefined {
+  const ofSameType = misses.filter(({ types }) => types === undefined)
+  if (ofSameType.length === 0) return typeViolation(misses.reduce((all, { types = 0 }) => all | types, 0))
+  const candidates = ofSameType.length > 1 ? ofSameType.filter((miss) => !isOtherConstant(miss)) : ofSameType
+  return candidates.length === 1 ? candidates[0] : undefined
+}
+
+function isOtherConstant({ keyword, location }: SchemaViolation): boolean {
   return (keyword === 'const' || keyword === 'enum') && location.lastIndexOf('/') <= 0
 }
 
@@ -54,26 +83,32 @@ function selectBranch(
   keyword: UnionKeyword,
   branches: readonly Check[],
   discriminator: Discriminator,
+  union: (among: readonly Check[]) => Check,
 ): Check {
-  const { property } = discriminator
+  const { property, ambiguous, byFoldedName } = discriminator
   const missing = violation('discriminator', `must have the property ${quote(property)}`)
   const unknown = nestedViolation(
     childPointer('', property),
     violation('discriminator', 'must be one of the allowed values'),
   )
-  const tryAll = tryBranches(keyword, branches)
+  const tryAll = union(branches)
   const selected = new Map<string | undefined, Check>()
   for (const [tag, indexes] of discriminator.branches) {
     const candidates = indexes.map((index) => branches[index] as Check)
-    selected.set(tag, tryBranches(keyword, candidates))
+    selected.set(tag, ambiguous.has(tag) ? anyBranch(keyword, branches) : union(candidates))
   }
   return (value, steps, evaluated) => {
     if (!isObject(value)) return tryAll(value, steps, evaluated)
-    if (!Object.hasOwn(value, property)) return missing
-    const tag = tagOf(value[property])
+    const isPresent = Object.hasOwn(value, property)
+    const tag = isPresent ? tagOf(value[property]) : undefined
     steps.spend(1 + (tag?.length ?? 0) / 256)
     const check = selected.get(tag)
-    return check ? check(value, steps, evaluated) : unknown
+    if (check) return check(value, steps, evaluated)
+    const unselected = isPresent ? unknown : missing
+    if (!byFoldedName) return unselected
+    steps.spend(1 + (tag?.length ?? 0) / 8)
+    const found = (branches[byFoldedName.get(foldName(tag ?? '')) ?? -1] ?? tryAll)(value, steps, evaluated)
+    return found === severalMatches ? unselected : found
   }
 }
 

@@ -1,10 +1,9 @@
-// Keywords that compare or scan values. ajv's versions take unbounded time, or round in binary.
+// Keywords that compare or scan values.
 import { hash } from 'node:crypto'
 import { isObject, type Json } from '../../../../base/json.ts'
 import { type Check, violation } from './check.ts'
 import { namesOf } from './object-checks.ts'
-import type { Matcher } from './pattern-matchers.ts'
-import type { SchemaNode } from './schema-node.ts'
+import type { SchemaDocument, SchemaNode } from './schema-node.ts'
 import { StepBudget } from './step-budget.ts'
 
 /** V8 hashes only the length of a very long string, so a set of such strings would take quadratic time. */
@@ -16,7 +15,7 @@ export function valueChecks({ keywords, pointer, document }: SchemaNode): (Check
     constant === undefined ? undefined : oneOfValues([constant], 'const', 'must be the allowed value'),
     keywords.enum && oneOfValues(keywords.enum, 'enum', 'must be one of the allowed values'),
     multipleOf === undefined ? undefined : multipleCheck(multipleOf),
-    pattern === undefined ? undefined : patternCheck(document.patterns.get(pattern, `${pointer}/pattern`)),
+    pattern === undefined ? undefined : patternCheck(document, pattern, `${pointer}/pattern`),
     keywords.uniqueItems ? uniqueItems : undefined,
   ]
 }
@@ -101,7 +100,9 @@ function toDecimal(number: number): { digits: bigint; exponent: number } {
   }
 }
 
-function patternCheck(matches: Matcher): Check {
+function patternCheck({ patterns, unchecked }: SchemaDocument, source: string, pointer: string): Check {
+  const matches = patterns.get(source, pointer)
+  if (!matches) return (value) => (typeof value === 'string' ? unchecked.apply() : undefined)
   const mismatch = violation('pattern', 'must match the pattern')
   return (value, steps) => (typeof value !== 'string' || matches(value, steps) ? undefined : mismatch)
 }

@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import type { Json } from '../../../../../../src/base/json.ts'
 import { itHolds } from '../../../../../support/property.ts'
-import { compile } from './compiling.ts'
+import { compile, inspectBody } from './compiling.ts'
 
 const name = fc.constantFrom('a', 'b', 'ab', '1')
 const count = fc.nat(3)
@@ -63,4 +63,29 @@ describe('generated schemas', () => {
     })
     fc.assert(property, { numRuns, seed: 119 })
   })
+
+  const blinded = {
+    'skipped patterns': (text: string) => text.replace(/"(\^a|b\$|\^\.\$)"/g, '"(?=)$1"'),
+    'formats in place of patterns': (text: string) => text.replaceAll('"pattern":', '"format":'),
+  }
+  for (const [name, blind] of Object.entries(blinded))
+    itHolds(
+      `with ${name} reject no valid value, and give the same result without strings`,
+      2000,
+      (numRuns) => {
+        const withPattern = schema.filter((generated) => JSON.stringify(generated).includes('"pattern"'))
+        const property = fc.property(withPattern, fc.array(value, { minLength: 10 }), (generated, values) => {
+          const full = compile(generated)
+          const { validate } = inspectBody({ Body: JSON.parse(blind(JSON.stringify(generated))) }, true)
+          const isOnlyForStrings = !JSON.stringify(generated).includes('"type"')
+          for (const sample of values) {
+            const text = JSON.stringify(sample)
+            if (!full(sample)) expect(validate(sample), text).to.equal(undefined)
+            else if (isOnlyForStrings && !text.includes('"'))
+              expect(validate(sample), text).not.to.equal(undefined)
+          }
+        })
+        fc.assert(property, { numRuns, seed: 134 })
+      },
+    )
 })

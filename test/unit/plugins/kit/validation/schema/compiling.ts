@@ -21,6 +21,21 @@ export function compileBody(schemas: JsonObject, dialect: Dialect = 'openapi30')
   return compile(component('Body'), dialect, { components: { schemas } })
 }
 
+/** Returns the validator for `Body`, and what a write would list as unchecked. */
+export function inspectBody(schemas: JsonObject, skipsUnsupportedPatterns = false, root: JsonObject = {}) {
+  const options = { dialect: 'openapi31', skipsUnsupportedPatterns } as const
+  const compiler = new SchemaCompiler({ components: { schemas }, ...root }, options)
+  const check = compileNow(compiler, component('Body'))
+  const validate: Validator = (value) => check(value, new StepBudget(1_000_000))
+  const shorten = (texts: Iterable<string>) =>
+    [...texts].map((text) => text.replace('#/components/schemas/', ''))
+  return {
+    validate,
+    parts: shorten(compiler.unchecked.parts),
+    patterns: shorten(compiler.unchecked.patterns),
+  }
+}
+
 export function component(name: string): JsonObject {
   return { $ref: `#/components/schemas/${name}` }
 }

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { compile, compileBody, component, nest, violationOf } from './compiling.ts'
+import type { JsonObject } from '../../../../../../src/base/json.ts'
+import { compile, compileBody, component, inspectBody, nest, violationOf } from './compiling.ts'
 
 describe('readOnly', () => {
   const id = { type: 'integer', readOnly: true }
@@ -27,6 +28,15 @@ describe('readOnly', () => {
     const validate = compileBody({ ...parts, Body: { properties } }, 'openapi31')
     expect(violationOf(validate, { a: { name: 'a' }, b: { name: 'b' } })).to.equal(
       '/b must have the property "id"',
+    )
+  })
+
+  it('never turns a relaxed branch into a second match', () => {
+    const New = { required: ['name'], properties: { name: { type: 'string' } } }
+    const validate = compileBody({ Body: { oneOf: [{ ...withId, required: ['id'] }, New] } }, 'openapi31')
+    expect(violationOf(validate, { name: 'x' })).to.equal('valid')
+    expect(violationOf(validate, { id: 1, name: 'x' })).to.equal(
+      'must match only one of the schemas in oneOf',
     )
   })
 
@@ -70,12 +80,12 @@ describe('discriminator', () => {
     expect(violationOf(validate, { kind: 'cat', lives: 9 })).to.equal('valid')
   })
 
-  it('tries all branches if one is inline', () => {
-    const validate = compileBody({ Cat, Body: { oneOf: [component('Cat'), Dog], discriminator } })
+  it('tries all branches for an unknown value if one is inline, and warns', () => {
+    const { validate, parts } = inspectBody({ Cat, Body: { oneOf: [component('Cat'), Dog], discriminator } })
     expect(violationOf(validate, { kind: 'any' })).to.equal('valid')
-    expect(violationOf(validate, { kind: 'Cat', lives: 9 })).to.equal(
-      'must match only one of the schemas in oneOf',
-    )
+    expect(violationOf(validate, { kind: 'Cat', lives: 9 })).to.equal('valid')
+    expect(violationOf(validate, { kind: 'Cat' })).to.equal('must have the property "lives"')
+    expect(parts).to.eql(['discriminator of Body'])
   })
 
   it('selects once per value if the branches include their parent', () => {
@@ -100,5 +110,108 @@ describe('discriminator', () => {
     const validate = compileBody({ Cat: branch, Dog: branch, Body: { oneOf, discriminator } })
     const value = nest(60, { kind: 'Cat' }, (friend) => ({ kind: 'Dog', friend }))
     expect(validate(value, 1000)).to.equal(undefined)
+  })
+})
+
+describe('a discriminator for subclasses that add only optional properties', () => {
+  const discriminator = { propertyName: 'type' }
+  const oneOf = [component('Cat'), component('Dog')]
+  const petWith = (type: JsonObject, more: JsonObject = {}) => ({
+    required: ['type'],
+    properties: { type },
+    ...more,
+  })
+  const subclasses = {
+    Pet: petWith({ type: 'string' }),
+    Cat: { allOf: [component('Pet'), { properties: { lives: { maximum: 9 } } }] },
+    Dog: { allOf: [component('Pet'), { properties: { bark: { type: 'string' } } }] },
+    Kitten: { allOf: [component('Cat')] },
+  }
+  const mappedTo = (cat: string) => ({ ...discriminator, mapping: { c: cat } })
+  const inherited = (type: JsonObject, own = discriminator) => ({
+    Pet: petWith(type, { discriminator: own }),
+    Body: { oneOf },
+  })
+
+  const selecting: Record<string, [schemas: JsonObject, tag: string, warnings?: string[]]> = {
+    'in the parent, as springdoc writes it': [inherited({}), 'Cat'],
+    'in the parent, by a name in lower case': [inherited({}), 'cat'],
+    'in the parent, by its mapping': [inherited({}, mappedTo('#/components/schemas/Cat')), 'c'],
+    'in the parent, by a Java enum': [inherited({ enum: ['CAT', 'DOG'] }), 'CAT'],
+    'in a parent that is a branch too': [
+      { ...inherited({}), Body: { oneOf: [component('Pet'), ...oneOf] } },
+      'Cat',
+    ],
+    'with an enum in the parent': [
+      { Pet: petWith({ enum: ['Cat', 'Dog'] }), Body: { oneOf, discriminator } },
+      'Cat',
+    ],
+    'beside an inline null': [{ Body: { oneOf: [...oneOf, { type: 'null' }], discriminator } }, 'Cat'],
+    'by a target with a percent escape': [
+      { Body: { oneOf, discriminator: mappedTo('#/components/schemas/%43at') } },
+      'c',
+    ],
+    'by a subclass of a branch': [
+      { Body: { oneOf, discriminator: mappedTo('Kitten') } },
+      'c',
+      ['subclass Kitten'],
+    ],
+  }
+  for (const [name, [schemas, type, warnings = []]] of Object.entries(selecting))
+    it(`selects ${name}`, () => {
+      const { validate, parts } = inspectBody({ ...subclasses, ...schemas })
+      expect(violationOf(validate, { type, lives: 3 })).to.equal('valid')
+      expect(violationOf(validate, { type, lives: 99 })).to.equal('/lives must be at most 9')
+      expect(violationOf(validate, { type: 'Bird' })).to.match(/^\/type must be one|^must match one/)
+      expect(parts).to.eql(warnings)
+    })
+
+  it('accepts a name that only the service knows, if one branch matches', () => {
+    const Cat = { ...subclasses.Cat, required: ['lives'] }
+    const Dog = { ...subclasses.Dog, required: ['bark'] }
+    const { validate } = inspectBody({ ...inherited({}), Cat, Dog })
+    expect(violationOf(validate, { type: 'feline', lives: 3 })).to.equal('valid')
+    expect(violationOf(validate, { type: 'feline', lives: 99 })).not.to.equal('valid')
+  })
+
+  it('accepts any branch, and warns, if nothing ties an allowed value to one', () => {
+    const { validate, parts } = inspectBody({ ...subclasses, ...inherited({ enum: ['FELINE', 'CANINE'] }) })
+    expect(violationOf(validate, { type: 'FELINE', lives: 3 })).to.equal('valid')
+    expect(violationOf(validate, { type: 'FELINE', lives: 99, bark: 1 })).not.to.equal('valid')
+    expect(parts).to.eql(['discriminator of Body'])
+  })
+
+  it('stays a plain union, and warns, if a branch has another parent', () => {
+    const Body = { oneOf: [...oneOf, { required: ['weight'] }] }
+    const { validate, parts } = inspectBody({ ...subclasses, ...inherited({}), Body })
+    expect(violationOf(validate, { type: 'Cat', lives: 99, bark: 1, weight: 1 })).to.equal('valid')
+    expect(parts).to.eql(['discriminator of Body'])
+  })
+
+  it('does not search for subclasses that are not listed, and warns', () => {
+    const { validate, parts } = inspectBody({
+      ...subclasses,
+      ...inherited({}),
+      Body: { items: component('Pet') },
+    })
+    expect(violationOf(validate, [{ type: 'Cat', lives: 99 }])).to.equal('valid')
+    expect(parts).to.eql(['discriminator of Pet'])
+  })
+})
+
+describe('a declared dialect', () => {
+  const draft = (name: string) => `http://json-schema.org/${name}/schema#`
+
+  it('causes a warning if it is not the one in use', () => {
+    expect(inspectBody({ Body: { $schema: draft('draft-07') } }).parts).to.eql([
+      'keywords of draft 7 that draft 2020 lacks (Body/$schema)',
+    ])
+    expect(inspectBody({ Body: {} }, false, { jsonSchemaDialect: draft('draft-04') }).parts).to.eql([
+      'keywords of draft 4 that draft 2020 lacks (#/jsonSchemaDialect)',
+    ])
+    const jsonSchemaDialect = 'https://spec.openapis.org/oas/3.1/dialect/base'
+    expect(
+      inspectBody({ Body: { $schema: draft('draft/2020-12') } }, false, { jsonSchemaDialect }).parts,
+    ).to.eql([])
   })
 })

@@ -1,7 +1,10 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
+import { RE2JS } from 're2js'
 import { UnsupportedSchema } from '../../../../../../src/plugins/kit/validation/schema/errors.ts'
 import { PatternMatchers } from '../../../../../../src/plugins/kit/validation/schema/pattern-matchers.ts'
+import { PatternSimulation } from '../../../../../../src/plugins/kit/validation/schema/pattern-simulation.ts'
+import { translatePattern } from '../../../../../../src/plugins/kit/validation/schema/pattern-translation.ts'
 import { StepBudget } from '../../../../../../src/plugins/kit/validation/schema/step-budget.ts'
 import { itHolds } from '../../../../../support/property.ts'
 import { compile, times } from './compiling.ts'
@@ -11,7 +14,7 @@ function expectSameAsRegExp(source: string, texts: readonly string[], flags = 'u
   const native = new RegExp(source, flags)
   for (const text of texts) {
     const label = `${source} on ${JSON.stringify(text.slice(0, 20))}, length ${text.length}`
-    expect(matches(text, new StepBudget(100_000)), label).to.equal(native.test(text))
+    expect(matches?.(text, new StepBudget(100_000)), label).to.equal(native.test(text))
   }
 }
 
@@ -66,6 +69,18 @@ describe('patterns', () => {
       expect(() => compile({ pattern }), pattern).to.throw(UnsupportedSchema, '#/pattern: the pattern is not')
     }
     expect(() => compile({ patternProperties: { '(?!a)': {} } })).to.throw('#/patternProperties/(?!a): ')
+  })
+
+  it('limits the repetitions and the length of a pattern, before RE2 sees it', () => {
+    for (const source of ['a{20000}', '(ab){10000}', 'a{10000}b{10000}']) translatePattern(source)
+    for (const source of ['a{20001}', '(ab){10001}', 'a{10000}b{10001}', '^.{0,262144}$'])
+      expect(() => translatePattern(source), source).to.throw('more than 20000 repetitions')
+    expect(() => compile({ pattern: 'a'.repeat(10_001) })).to.throw('longer than 10000 characters')
+  })
+
+  it('rejects a program with an instruction that the simulation lacks', () => {
+    const { prog } = RE2JS.compile('(?<=a)b', RE2JS.LOOKBEHINDS).re2()
+    expect(() => new PatternSimulation(prog as never)).to.throw('unknown instruction')
   })
 
   it('limits the memory for the patterns of a document @slow', () => {

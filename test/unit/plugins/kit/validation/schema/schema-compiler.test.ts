@@ -58,6 +58,13 @@ describe('SchemaCompiler', () => {
       expect(violationOf(validate, { kind: 'b', n: 0 })).to.equal('/n must be at least 1')
       expect(violationOf(validate, { n: 0 })).to.equal('must match one of the schemas in anyOf')
     })
+
+    it('reports the types or the values of an optional property, as FastAPI writes it', () => {
+      const optional = (schema: Json) => compile({ anyOf: [schema, { type: 'null' }] })
+      expect(violationOf(optional({ type: 'boolean' }), 'x')).to.equal('must be a boolean or null')
+      expect(violationOf(optional({ enum: ['a'] }), 'x')).to.equal('must be one of the allowed values')
+      expect(violationOf(optional({ items: { type: 'string' } }), [1])).to.equal('/0 must be a string')
+    })
   })
 
   describe('dialects', () => {
@@ -80,8 +87,8 @@ describe('SchemaCompiler', () => {
       expect(ignoring).to.eql(['draft4', 'draft6', 'draft7', 'openapi30'])
     })
 
-    it('ignores `format`, the keywords of other drafts and those of ajv', () => {
-      const schema = { format: 'email', const: 1, $dynamicRef: '#a', $async: true, check: 1, steps: 'x' }
+    it('ignores `format`, and the keywords of other drafts', () => {
+      const schema = { format: 'email', const: 1, $dynamicRef: '#a' }
       expect(violationOf(compile(schema, 'draft4'), 'x')).to.equal('valid')
     })
 
@@ -147,7 +154,7 @@ describe('SchemaCompiler', () => {
       expect(violationOf(compile({ enum: [long] }), long)).to.equal('valid')
     })
 
-    it('checks more properties than fit into one generated function', () => {
+    it('checks more properties than one step compiles', () => {
       const properties = Object.fromEntries(times(3000, (i) => [`p${i}`, { type: 'string' }]))
       expect(violationOf(compile({ properties }), { p2999: 1 })).to.equal('/p2999 must be a string')
     })
@@ -213,7 +220,7 @@ describe('SchemaCompiler', () => {
         { properties: { a: { required: true } } },
         '#/properties/a/required: must be an array',
       ],
-      ['an unknown type', { type: 'file' }, '#/type: must be one or more of null, '],
+      ['an unknown type', { type: 'file' }, '#/type: must be one or more of boolean, '],
       ['a tuple in `items` in 2020-12', { items: [{}] }, '#/items: must be a schema'],
       [
         'an unknown meta-schema',

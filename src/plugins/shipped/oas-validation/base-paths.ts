@@ -1,0 +1,60 @@
+// The prefixes that `include_base_path` puts in front of the paths of a document.
+// See https://spec.openapis.org/oas/v3.1.1#server-object
+import type { DocumentNode } from './document-node.ts'
+import type { OasConfig } from './schema.ts'
+
+/** Server variables multiply the base paths, and each base path has a copy of the tree. */
+const basePathsMax = 32
+
+const variablePattern = /\{([^}]*)\}/g
+/** A parameter of a base path has no name, so that it cannot be confused with one of the operation. */
+const anyValue = '{}'
+
+/**
+ * @param owners  in order of precedence: the first that has `servers` is used
+ * @param warnings  gets the variables that accept fewer values than the document allows
+ */
+export function basePathsOf(
+  config: OasConfig,
+  owners: readonly DocumentNode[],
+  warnings: Set<string>,
+): ReadonlySet<string> {
+  if (!config.include_base_path) return new Set([''])
+  const servers = () => owners.map((owner) => owner.items('servers')).find((list) => list.length > 0)
+  const paths = config.custom_base_path?.split(',') ??
+    servers()?.flatMap((server) => serverPathsOf(server, warnings)) ?? ['']
+  return new Set(
+    paths.map((path) => `/${path.trim()}`.replace(/\/+$/, '').replace(variablePattern, anyValue)),
+  )
+}
+
+/** A variable can span the origin and the path, so the origin is removed last. */
+function serverPathsOf(server: DocumentNode, warnings: Set<string>): string[] {
+  const template = String(server.value.url ?? '')
+  const variables = new Map(server.entries('variables'))
+  let urls = [template.replace(/^\.?\/(?!\/)|^\.$/, '///')]
+  for (const [placeholder, name = ''] of template.matchAll(variablePattern)) {
+    const values = valuesOf(name, variables.get(name), warnings)
+    const filled = urls.flatMap((url) => values.map((value) => url.replace(placeholder, () => value)))
+    urls = [...new Set(filled.map(withEmptyOrigin))]
+    if (urls.length > basePathsMax) throw server.error('has too many base paths; set custom_base_path')
+  }
+  return urls.map((url) => withEmptyOrigin(url).replace(/^\/\//, ''))
+}
+
+/** Without an `enum`, any value is allowed. But a parameter in a path matches exactly one segment. */
+function valuesOf(name: string, variable: DocumentNode | undefined, warnings: Set<string>): string[] {
+  if (!variable) return [anyValue]
+  const { enum: allowed, default: initial } = variable.value
+  if (allowed != null) return [allowed].flat().map(String)
+  const value = String(initial ?? '')
+  if (!value.includes('/')) return value === '' ? ['', anyValue] : [anyValue]
+  if (/[^/]/.test(withEmptyOrigin(value)))
+    warnings.add(`the server variable ${name} accepts only its default; list other paths in custom_base_path`)
+  return [value]
+}
+
+/** Removes the scheme, and the host up to its next variable, so that URLs with one path become equal. */
+function withEmptyOrigin(url: string): string {
+  return url.replace(/^(?:[^/]*:)?\/\/(?:\{\}|[^/{])*/, '//')
+}

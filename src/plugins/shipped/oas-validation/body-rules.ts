@@ -1,0 +1,103 @@
+// Compiles the request body of an operation, and chooses its schema by a request's media type.
+// See https://spec.openapis.org/oas/v3.1.1#request-body-object
+import { isObject, type Json } from '../../../base/json.ts'
+import {
+  includesJson,
+  isJson,
+  type MediaType,
+  parseMediaType,
+  rangesOf,
+} from '../../kit/validation/media-type.ts'
+import type { BodyRules } from '../../kit/validation/request-body.ts'
+import { resolveReference } from '../../kit/validation/schema/json-pointer.ts'
+import type { Validate } from '../../kit/validation/schema/schema-compiler.ts'
+import type { DocumentNode } from './document-node.ts'
+
+/** An entry of `content`. */
+interface Variant extends MediaType {
+  readonly validate: Validate | undefined
+}
+
+export interface BodyCompiler {
+  readonly compileSchema: (content: DocumentNode) => Promise<Validate> | undefined
+  readonly onUnchecked: (type: string) => void
+}
+
+export async function compileBodyRules(
+  body: DocumentNode | undefined,
+  canBeRequired: boolean,
+  { compileSchema, onUnchecked }: BodyCompiler,
+): Promise<BodyRules> {
+  const variants: Variant[] = []
+  for (const [name, content] of body?.entries('content') ?? []) {
+    const type = parseMediaType(name) ?? parseMediaType(name.split(';')[0] as string)
+    if (!type) throw content.error('is not a media type')
+    const isChecked = includesJson(type.essence) && !isFile(content)
+    const validate = isChecked ? await compileSchema(content) : undefined
+    if (!isChecked || !isJson(type.essence)) onUnchecked(type.essence)
+    variants.push({ ...type, validate })
+  }
+  const byEssence = Map.groupBy(variants, ({ essence }) => essence)
+  const names = [...byEssence.values()].flatMap((all) => {
+    if (all.some(({ validate }) => validate))
+      for (const variant of all) if (!variant.validate) onUnchecked(nameOf(variant))
+    return all.length > 1 ? all.map(nameOf) : all.map(({ essence }) => essence)
+  })
+  return {
+    isRequired: variants.length > 0 && body?.flag('required') === true && canBeRequired,
+    contentOf: (type) =>
+      closestOf(
+        rangesOf(type)
+          .map((range) => byEssence.get(range))
+          .find(Boolean) ?? [],
+        type,
+      ),
+    typeRule: variants.length > 0 ? `must be ${names.join(' or ')}` : undefined,
+  }
+}
+
+/** An uploaded file can be JSON, but its schema describes bytes. */
+function isFile({ value, document, pointer }: DocumentNode): boolean {
+  const schemas = new Set<Json | undefined>([value.schema])
+  for (const schema of schemas) {
+    if (!isObject(schema)) continue
+    if (schema.format === 'binary') return true
+    if (typeof schema.$ref === 'string')
+      schemas.add(resolveReference(document, schema.$ref, `${pointer}/schema`))
+  }
+  return false
+}
+
+function nameOf({ essence, parameters }: MediaType): string {
+  return [essence, ...parameters.map((pair) => pair.join('='))].join('; ')
+}
+
+/**
+ * Parameters matter only if several variants have the same essence. The variant that shares most of them with
+ * the request applies, provided that it has no other value for one. Equally close variants are alternatives.
+ */
+function closestOf(variants: readonly Variant[], type: MediaType): Pick<Variant, 'validate'> | undefined {
+  if (variants.length <= 1) return variants[0]
+  const sent = Map.groupBy(type.parameters, ([name]) => name)
+  const names = variants.flatMap(({ parameters }) => parameters.map(([name]) => name))
+  // Services differ in which copy of a repeated parameter they read.
+  if (names.some((name) => Number(sent.get(name)?.length) > 1)) return undefined
+  const ranks = variants.map((variant) => rankOf(variant, (name) => sent.get(name)?.[0]?.[1]))
+  const best = Math.max(0, ...ranks)
+  const closest = variants.filter((_, index) => ranks[index] === best)
+  return closest.length > 0 ? { validate: anyOf(closest) } : undefined
+}
+
+/** Returns -1 for a contradiction, and 0 if the request lacks a parameter or spells its charset otherwise. */
+function rankOf({ parameters }: Variant, sentValue: (name: string) => string | undefined): number {
+  const different = parameters.filter(([name, value]) => sentValue(name) !== value)
+  if (different.length === 0) return 1 + parameters.length
+  return different.some(([name]) => name !== 'charset' && sentValue(name) !== undefined) ? -1 : 0
+}
+
+function anyOf([first, ...others]: readonly Variant[]): Validate | undefined {
+  const validate = first?.validate
+  if (others.length === 0 || !validate) return validate
+  const rest = anyOf(others)
+  return rest && ((value, steps) => validate(value, steps) && rest(value, steps))
+}
