@@ -1,5 +1,5 @@
 // The CPU time of a node for a validated POST of 1 kB, as a multiple of that for a plain one, and the
-// bytes of it that survive young collections.
+// bytes of it that survive young collections. Also the CPU time for preparing a large document.
 import { resolve } from 'node:path'
 import { Pool } from 'undici'
 import type { JsonObject } from '../../src/base/json.ts'
@@ -11,6 +11,7 @@ import { applyToAll } from '../support/node/remote-planes.ts'
 import { validatorConfigs, validators } from '../support/plugins/validator-configs.ts'
 import { root } from '../support/sources.ts'
 import { threadsCpuMs } from '../support/usage.ts'
+import { costlyDocument } from '../system/memory/costly-api.ts'
 import type { BenchOptions } from './bench.ts'
 
 const connections = 32
@@ -85,7 +86,34 @@ export async function bench({ toy, quick, against = [], report }: BenchOptions):
     median(costs.map(({ promotedBytes }) => promotedBytes)).toFixed(0),
   ])
   const head = ['Checkout', `POST of ${order.length} bytes`, 'CPU of the node, µs', 'Ratio to plain']
-  return markdownTable([[...head, 'Ratio to the last checkout', 'Promoted bytes'], ...rows])
+  const nodes = new Map(series.map(({ name, node }) => [name, node]))
+  const requests = markdownTable([[...head, 'Ratio to the last checkout', 'Promoted bytes'], ...rows])
+  return `${requests}\n\n${await comparePreparing(nodes, toy ? 2 ** 17 : 2 ** 21, toy ? 1 : 3)}`
+}
+
+async function comparePreparing(nodes: ReadonlyMap<string, NodeProcess>, bytes: number, rounds: number) {
+  const document = costlyDocument(bytes - 100, (one) => JSON.stringify(one).length)
+  const times = new Map(nodes.keys().map((name) => [name, [] as number[]]))
+  for (let round = 0; round < rounds; round++)
+    for (const [name, node] of nodes) times.get(name)?.push(await prepare(node, { ...document, round }))
+  const medians = [...times].map(([name, all]) => [name, median(all)] as const)
+  const lastMs = Number(medians.at(-1)?.[1])
+  return markdownTable([
+    ['Checkout', `CPU to prepare ${bytes / 1024} KiB, ms`, 'Ratio to the last checkout'],
+    ...medians.map(([name, ms]) => [name, ms.toFixed(0), `${(ms / lastMs).toFixed(2)}×`]),
+  ])
+}
+
+/** Returns the CPU time for the write, and for a first request that reaches every schema. */
+async function prepare(node: NodeProcess, document: JsonObject): Promise<number> {
+  const before = await threadsCpuMs(node.pid)
+  const config = { api_spec: JSON.stringify(document) }
+  const { body } = await node.askGateway('POST', '/routes/plain/plugins', { name: 'oas-validation', config })
+  const { status } = await node.call('/plain/everything', { ...request, body: '[]' })
+  if (status !== 400) throw new Error(`the large document returned ${status} for an invalid body`)
+  const cpuMs = (await threadsCpuMs(node.pid)) - before
+  await node.askGateway('DELETE', `/plugins/${body.id}`)
+  return cpuMs
 }
 
 async function startNode(releases: AsyncDisposableStack, checkout: string): Promise<NodeProcess> {
