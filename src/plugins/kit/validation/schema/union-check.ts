@@ -92,11 +92,16 @@ function selectBranch(
     violation('discriminator', 'must be one of the allowed values'),
   )
   const tryAll = union(branches)
+  const tryAny = anyBranch(keyword, branches)
   const selected = new Map<string | undefined, Check>()
   for (const [tag, indexes] of discriminator.branches) {
     const candidates = indexes.map((index) => branches[index] as Check)
-    selected.set(tag, ambiguous.has(tag) ? anyBranch(keyword, branches) : union(candidates))
+    selected.set(tag, ambiguous.has(tag) ? tryAny : union(candidates))
   }
+  /** `card` suggests `CardPayment`, but may stand for another branch, so it only excuses a second match. */
+  const byResemblance = (names: ReadonlyMap<string, number>, tag: string) =>
+    branches[names.get(tag) ?? -1] ??
+    (tag && names.keys().some((name) => name.includes(tag) || tag.includes(name)) ? tryAny : tryAll)
   return (value, steps, evaluated) => {
     if (!isObject(value)) return tryAll(value, steps, evaluated)
     const isPresent = Object.hasOwn(value, property)
@@ -106,8 +111,8 @@ function selectBranch(
     if (check) return check(value, steps, evaluated)
     const unselected = isPresent ? unknown : missing
     if (!byFoldedName) return unselected
-    steps.spend(1 + (tag?.length ?? 0) / 8)
-    const found = (branches[byFoldedName.get(foldName(tag ?? '')) ?? -1] ?? tryAll)(value, steps, evaluated)
+    steps.spend((1 + (tag?.length ?? 0) / 8) * (1 + branches.length / 4))
+    const found = byResemblance(byFoldedName, foldName(tag ?? ''))(value, steps, evaluated)
     return found === severalMatches ? unselected : found
   }
 }

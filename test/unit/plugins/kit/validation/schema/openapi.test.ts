@@ -174,6 +174,15 @@ describe('a discriminator for subclasses that add only optional properties', () 
     expect(violationOf(validate, { type: 'feline', lives: 99 })).not.to.equal('valid')
   })
 
+  it("accepts any branch for a value that is part of a branch's name, or contains one", () => {
+    const { validate } = inspectBody({ ...subclasses, ...inherited({}) })
+    for (const type of ['ca', 'com.example.Cat']) {
+      expect(violationOf(validate, { type, lives: 3 })).to.equal('valid')
+      expect(violationOf(validate, { type, lives: 99, bark: 1 })).not.to.equal('valid')
+    }
+    expect(violationOf(validate, { type: '' })).to.equal('/type must be one of the allowed values')
+  })
+
   it('accepts any branch, and warns, if nothing ties an allowed value to one', () => {
     const { validate, parts } = inspectBody({ ...subclasses, ...inherited({ enum: ['FELINE', 'CANINE'] }) })
     expect(violationOf(validate, { type: 'FELINE', lives: 3 })).to.equal('valid')
