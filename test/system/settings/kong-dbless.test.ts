@@ -84,6 +84,19 @@ describe('a node that replaces a DB-less Kong', () => {
     expect(body.upstreams).to.deep.equal({ [stored.id]: stored })
   })
 
+  it('keeps text that resembles a placeholder in a document, also in its own export', async () => {
+    const info = { description: `Send \${{ secrets.TOKEN }} or \${{ toJSON("a\\b") }}.` }
+    const api_spec = JSON.stringify({ openapi: '3.1.0', info, paths: { '/': { get: {} } } })
+    const stored = async () => (await node.askGateway('GET', '/plugins')).body.data[0].config.api_spec
+    expect(
+      await send({ ...emptyFile, plugins: [{ name: 'oas-validation', config: { api_spec } }] }),
+    ).to.equal(201)
+    expect(await stored()).to.equal(api_spec)
+    const { config } = (await node.askGateway('GET', '/config')).body
+    expect([await send(withoutRoutes), await send({ config })]).to.deep.equal([201, 201])
+    expect(await stored()).to.equal(api_spec)
+  })
+
   it('starts with a large file that has an OpenAPI document in YAML', async () => {
     const api_spec = `openapi: 3.1.0\npaths:\n  /known:\n    get: {}\n# ${'x'.repeat(50_000)}`
     const plugins = [{ name: 'oas-validation', config: { api_spec } }]

@@ -53,7 +53,7 @@ export function contentsOf(
   const texts = files.map(({ name, bytes }) => ({ name, text: textOf(name, bytes) }))
   const names = new Set(texts.flatMap(({ text }) => variablesIn(text, env)))
   const set = [...names].flatMap((name) => {
-    const value = process.env[name]
+    const value = Object.hasOwn(process.env, name) ? process.env[name] : undefined
     return value === undefined ? [] : [[name, value] as const]
   })
   return { files: texts, env, environment: Object.fromEntries(set) }

@@ -4,7 +4,17 @@
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
-const deckPattern = /\$\{\{([^}\n]*)\}\}/
+/**
+ * Captures the variable of decK's placeholder. Its quotes may be escaped, as in a JSON file. Filters after
+ * `|` are ignored: they only tell decK how to put the value into YAML.
+ */
+const envCall = /\s*env\s+\\?["`]([^"`\\}]+)\\?["`]\s*(?:\|[^}]*)?\}\}/
+/** Text that is the same before and after parsing, since it has no escape and cannot end a string. */
+const plainText = /(?:[^}"'\\$]|"\w+"|'\w+')*\}\}/
+/** If the braces hold anything else, only `${{` matches, so that the parser still sees the rest. */
+const deckPattern = new RegExp(
+  String.raw`\$\{\{(?=[^}\n]{0,1000}\}\})(?:${envCall.source}|${plainText.source})?`,
+)
 const shellPattern = /\$\{[A-Za-z_]\w*\}|\$[A-Za-z_]\w*/
 
 /**
@@ -13,6 +23,19 @@ const shellPattern = /\$\{[A-Za-z_]\w*\}|\$[A-Za-z_]\w*/
  */
 const firstMarkerCodePoint = 0x10_0000
 const markerPattern = /[\u{100000}-\u{10fffd}]\ue000*/gu
+
+/** The keywords of JSON Schema that look like variables. */
+const schemaKeyword =
+  /^\$(?:ref|id|schema|defs|comment|anchor|vocabulary|(?:dynamic|recursive)(?:Ref|Anchor))$/
+
+export interface FillOptions {
+  /** True for an embedded document, whose own text may look like placeholders. */
+  readonly isDocument: boolean
+  /** Called for a malformed placeholder or an unset variable. The placeholder then stays in the text. */
+  readonly onError: (reason: string, hint?: string) => void
+  /** Called for a `$NAME` in capitals that stays in a document, since it may be a forgotten variable. */
+  readonly onWarning: (reason: string) => void
+}
 
 /** Returns the names of the environment variables that a text uses. */
 export function variablesIn(text: string, fillsAll: boolean): readonly string[] {
@@ -47,36 +70,52 @@ export class Placeholders {
     })
   }
 
-  /**
-   * Replaces the markers with their values.
-   * @param onError  called for a malformed placeholder or an unset variable; the placeholder then stays in
-   *   the text
-   */
-  fill(text: string, onError: (reason: string, hint?: string) => void): string {
-    if (this.#found.length === 0) return text
-    const filled = text.replace(markerPattern, (mark) => {
+  /** Replaces the markers with their values. `isFilled` is false if the text stays as it was written. */
+  fill(marked: string, options: FillOptions): { text: string; isFilled: boolean } {
+    let isFilled = false
+    if (this.#found.length === 0) return { text: marked, isFilled }
+    const text = marked.replace(markerPattern, (mark, offset: number) => {
       const placeholder = this.#found[(mark.codePointAt(0) as number) - firstMarkerCodePoint]
       if (placeholder === undefined) return mark
+      const isInDocument = options.isDocument && mark !== marked
+      if (isInDocument && this.#isDocumentText(placeholder, options)) return placeholder
+      isFilled = true
       const name = nameIn(placeholder)
-      const value = name === undefined ? undefined : this.#environment[name]
-      if (name === undefined)
-        // biome-ignore lint/suspicious/noTemplateCurlyInString: this is decK's syntax
-        onError(`${placeholder} is not a valid placeholder`, 'write ${{ env "DECK_NAME" }}')
-      else if (value === undefined) onError(`the environment variable ${name} is not set`)
-      else this.usedValues.add(value)
-      return value ?? placeholder
+      if (name !== undefined) return this.#valueOf(name, options) ?? placeholder
+      const rest = placeholder.endsWith('}}')
+        ? ''
+        : (/^[ -|]*\}\}/.exec(marked.slice(offset + mark.length))?.[0] ?? '')
+      // biome-ignore lint/suspicious/noTemplateCurlyInString: this is decK's syntax
+      options.onError(`${placeholder}${rest} is not a valid placeholder`, 'write ${{ env "DECK_NAME" }}')
+      return placeholder
     })
-    if (filled !== text) this.filledTexts.add(filled)
-    return filled
+    if (isFilled) this.filledTexts.add(text)
+    return { text, isFilled }
+  }
+
+  #isDocumentText(placeholder: string, { onWarning }: FillOptions): boolean {
+    const name = nameIn(placeholder)
+    if (name === undefined || schemaKeyword.test(placeholder)) return true
+    if (deckPattern.test(placeholder) || this.#read(name) !== undefined) return false
+    if (name === name.toUpperCase())
+      onWarning(`${placeholder} stays in the document, because ${name} is not set`)
+    return true
+  }
+
+  #valueOf(name: string, { onError }: FillOptions): string | undefined {
+    const value = this.#read(name)
+    if (value === undefined) onError(`the environment variable ${name} is not set`)
+    else this.usedValues.add(value)
+    return value
+  }
+
+  /** Ignores inherited members, which `$constructor` would otherwise find. */
+  #read(name: string): string | undefined {
+    return Object.hasOwn(this.#environment, name) ? this.#environment[name] : undefined
   }
 }
 
-/**
- * Returns the variable that a placeholder refers to. Its quotes may be escaped, as in a JSON file. Filters
- * after `|` are ignored: they only tell decK how to put the value into YAML.
- */
+/** Returns the variable that a placeholder refers to, or undefined if it is malformed. */
 function nameIn(placeholder: string): string | undefined {
-  const inner = deckPattern.exec(placeholder)?.[1]
-  if (inner === undefined) return /\w+/.exec(placeholder)?.[0]
-  return /^\s*env\s+\\?["`]([^"`\\]+)\\?["`]\s*(?:\|.*)?$/.exec(inner)?.[1]
+  return placeholder[2] === '{' ? deckPattern.exec(placeholder)?.[1] : /\w+/.exec(placeholder)?.[0]
 }

@@ -68,6 +68,12 @@ export const importLimits: FileLimits = {
 const charactersMax = 256 * 2 ** 20
 
 /**
+ * The fields of oas-validation, request-validator and ai-prompt-template that hold a document in another
+ * language, where `$ref` or `${{ price }}` has its own meaning.
+ */
+const documentKeys: ReadonlySet<string> = new Set(['api_spec', 'body_schema', 'schema', 'template'])
+
+/**
  * @param report  receives the errors after which reading can continue
  * @throws {FileInvalid} if the file cannot be decoded or parsed, or exceeds a limit
  */
@@ -135,7 +141,7 @@ class ValueReader {
   }
 
   /** @param offset  where errors are reported; for a value in a map, the offset of its key */
-  read(node: SyntaxNode, offset = node.offset): Member {
+  read(node: SyntaxNode, offset = node.offset, isDocument = false): Member {
     const file = this.#file
     if (node.kind === 'alias') {
       const anchor = this.#anchors.get(node.name)
@@ -150,7 +156,7 @@ class ValueReader {
     const { anchor, tag } = node
     if (isUnknownTag(tag)) this.#warn(offset, `the tag ${tag} is unknown and has no effect`)
     const member =
-      node.kind === 'scalar' ? this.#readScalar(node, offset) : this.#readCollection(node, offset)
+      node.kind === 'scalar' ? this.#readScalar(node, offset, isDocument) : this.#readCollection(node, offset)
     if (anchor)
       this.#anchors.set(anchor, {
         member,
@@ -171,11 +177,11 @@ class ValueReader {
     const merged: Member[] = []
     for (const { key, value } of pairs) {
       const { offset } = key
-      const member = this.read(value, offset)
+      const member = this.read(value, offset, key.kind === 'scalar' && documentKeys.has(key.text))
       if (key.kind !== 'scalar')
         this.#reportError(offset, 'a key must be a string', 'quote values that start with {')
       else if (key.text === '<<' && key.isPlain) merged.push(...this.#mapsToMerge(member))
-      else this.#addMember(members, this.#fill(key), member)
+      else this.#addMember(members, this.#fill(key, false).text, member)
     }
     // YAML's merge key: the map's own values win, then the values of earlier merged maps.
     return merged.reduce((own, base) => merge(own, base), mapOf(members))
@@ -200,26 +206,30 @@ class ValueReader {
     else this.#reportError(member.offset, message, 'merge the two')
   }
 
-  #readScalar(node: ScalarNode, offset: number): Member {
+  #readScalar(node: ScalarNode, offset: number, isDocument: boolean): Member {
     const file = this.#file
     const { isPlain, tag } = node
-    const text = this.#fill(node)
+    const { text, isFilled } = this.#fill(node, isDocument)
     const value = isPlain ? parsePlain(text) : text
     if (tag !== '!!str' && /^\$(?:[A-Z_]\w*|\{[A-Z_]\w*\})$/.test(node.text))
       this.#report.addIssue(new NotFilled(text, locationOf({ file, offset: node.offset })))
     const written = typeof value === 'string' ? undefined : text
-    return { value, file, offset, written, isFilled: text !== node.text, isPlain, tag }
+    return { value, file, offset, written, isFilled, isPlain, tag }
   }
 
-  #fill({ text: marked, offset }: ScalarNode): string {
-    const text = this.#placeholders.fill(marked, (...reason) => this.#reportError(offset, ...reason))
+  #fill({ text: marked, offset }: ScalarNode, isDocument: boolean): { text: string; isFilled: boolean } {
+    const filled = this.#placeholders.fill(marked, {
+      isDocument,
+      onError: (...reason) => this.#reportError(offset, ...reason),
+      onWarning: (reason) => this.#warn(offset, reason),
+    })
     // Postgres cannot store NUL or a lone surrogate.
-    if (text.includes('\0') || !text.isWellFormed())
+    if (filled.text.includes('\0') || !filled.text.isWellFormed())
       this.#reportError(
         offset,
         'the string contains a character that cannot be stored: NUL or an unpaired surrogate',
       )
-    return text
+    return filled
   }
 
   #count(values: number, characters: number, offset: number): void {
