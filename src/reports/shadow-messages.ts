@@ -2,11 +2,12 @@
 import { joinWithAnd } from '../base/list.ts'
 import { escapeControls } from '../base/text.ts'
 import type { Reference } from './request-explanation.ts'
+import { lacksOperation, sectionOf } from './shadow-groups.ts'
 import type { MessageDifference, MissingNode, ShadowReport, ShadowSide } from './shadow-report.ts'
 
 type Group = ShadowReport['groups'][number]
 
-/** The maximum number of groups or names to print. The JSON output has all of them, and longer paths. */
+/** The most names, or groups of a section, to print. The JSON output has all of them, and longer paths. */
 const shownMax = 10
 const pathCharactersMax = 60
 
@@ -24,11 +25,13 @@ export function shadowLines(report: ShadowReport, nameNode: (name: string) => st
   const { guard_changes = [], unjudged = [], assumed = [], reasons = [] } = report
   const named = new Set([...unjudged, ...assumed.map((name) => `the answers of ${name}`)])
   const markOf = (code: string) => (reasons.some((reason) => reason.code === code) ? '!' : '~')
+  const sections = [...Map.groupBy(groups, sectionOf).values()]
+  const shown = sections.flatMap((section) => section.slice(0, shownMax))
   return [
     `Shadowed on ${answered} of ${nodes} nodes: ${some} of ${all} requests.`,
-    ...groups.slice(0, shownMax).flatMap(groupLines),
-    ...(groups.length > shownMax
-      ? [`  And ${groups.length - shownMax} more groups, which --json lists.`]
+    ...groups.filter((group) => shown.includes(group)).flatMap(groupLines),
+    ...(groups.length > shown.length
+      ? [`  And ${groups.length - shown.length} more groups, which --json lists.`]
       : []),
     ...listLine('Guards change', guard_changes, markOf('guard-changes')),
     ...listLine('May refuse requests, and could not be tried', unjudged, markOf('unjudged')),
@@ -63,7 +66,7 @@ function describeNoDifference({ compared, reasons, assumed = [] }: ShadowReport)
 }
 
 function groupLines(group: Group): string[] {
-  const { stops, share, without, differs, is_certain, is_mixed, validation } = group
+  const { stops, share, without, differs, is_certain, is_mixed, validation, other_examples = [] } = group
   const percent = share < 0.01 ? '<1' : String(Math.round(100 * share))
   const parts = [
     `${is_certain ? '' : 'probably '}${effectOf(group)}`,
@@ -73,9 +76,11 @@ function groupLines(group: Group): string[] {
     is_mixed && 'or likewise on other routes',
   ]
   const lead = `${stops ? '!' : '~'} ${percent.padStart(3)} % `
+  const others = other_examples.filter((example) => example !== validation?.operation).map(shorten)
+  const details = [validation?.rule, others.length > 0 && `also ${others.join(', ')}`]
   return [
     `${lead}${parts.filter((part) => part).join(', ')}: ${exampleOf(group)}`,
-    ...(validation?.rule ? [' '.repeat(lead.length) + validation.rule] : []),
+    ...details.flatMap((detail) => (detail ? ' '.repeat(lead.length) + detail : [])),
   ]
 }
 
@@ -84,9 +89,14 @@ function isFlagged({ validation, before, after }: Group): boolean {
   return validation !== undefined && ![before.plugin, after.plugin].includes(validation.plugin)
 }
 
-function exampleOf({ validation, method, path }: Group): string {
-  const shortPath = path.length > pathCharactersMax ? `${path.slice(0, pathCharactersMax)}…` : path
-  return validation?.operation ?? `${method} ${shortPath}`.trim()
+function exampleOf(group: Group): string {
+  const { validation, method, path } = group
+  if (!path && (!method || lacksOperation(group))) return 'paths that are not listed'
+  return validation?.operation ?? `${method} ${shorten(path)}`.trim()
+}
+
+function shorten(path: string): string {
+  return path.length > pathCharactersMax ? `${path.slice(0, pathCharactersMax).toWellFormed()}…` : path
 }
 
 function changedParts({ parts, headers, response_headers }: MessageDifference): string {

@@ -71,7 +71,13 @@ const shadowGroup = z.object({
   is_mixed: flag.describe('true if the group covers several routes and shows only one of them'),
   requests: z.number().min(0).describe('estimated from the compared requests of each route'),
   method: text,
-  path: text.describe('an example, without its query string; behind a validator, only the path template'),
+  path: text.describe(
+    "an example without its query string, or the operation's template. Requests that match no operation " +
+      'have a group for each method and path, up to a limit; both are empty in the group for the rest',
+  ),
+  other_examples: texts
+    .exactOptional()
+    .describe('up to three more of these requests, such as `PUT /orders/7`'),
 })
 export type ShadowGroup = z.infer<typeof shadowGroup>
 
@@ -117,6 +123,8 @@ export const shadowFindings = z.object({
   validated: listOf(validatedRequests).exactOptional(),
   /** Absent before 0.8.0, where a single healthy target counts as enough. */
   checks_thresholds: flag.exactOptional(),
+  /** Absent before 0.10.0, where requests that match no operation have no path. */
+  lists_paths: flag.exactOptional(),
   /** The ids of the routes with a compared request, since the last report. */
   routes: texts,
 })

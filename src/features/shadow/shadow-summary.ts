@@ -3,6 +3,7 @@
 import type { ShadowPlan } from '../../admin/declarative/planning/shadow-plan.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { ShadowTally } from '../../proxy/forecast/shadow-tally.ts'
+import { lacksOperation, sectionOf } from '../../reports/shadow-groups.ts'
 import type { MissingNode, ShadowFindings, ShadowOptions, ShadowReport } from '../../reports/shadow-report.ts'
 import type { ShadowReply } from './node-shadow.ts'
 import { findUntestedChanges, outcomeOf, reasonsToStop } from './shadow-outcome.ts'
@@ -71,6 +72,7 @@ export function summaryOf(
     not_judged: [
       ...plan.notJudged,
       ...olderGaps,
+      ...unlistedPaths(nodes),
       ...unknown.toSorted().map((name) => `the answers of ${name}`),
       ...(waiting > 0 ? [`${waiting} of the requests, whose routes got no turn`] : []),
       ...(skippedBodies > 0 ? [`${skippedBodies} of the bodies, which were too large or incomplete`] : []),
@@ -97,7 +99,13 @@ function uncheckedThresholds({ underThreshold }: ShadowPlan, nodes: readonly Sha
   return underThreshold.map((name) => `the health threshold of upstream ${name} ${where}`)
 }
 
-/** The groups that stop the change come first, and then the larger ones. */
+function unlistedPaths(nodes: readonly ShadowedNode[]): string[] {
+  return nodes
+    .filter(({ findings }) => findings?.groups.some(lacksOperation) && !findings.lists_paths)
+    .map(({ name }) => `which paths match no operation on ${name}, which is older than 0.10.0`)
+}
+
+/** The groups that stop the change come first. Within a section, the larger ones do. */
 function groupsOf({ groups, represented }: ShadowFindings, choices: ShadowOptions): ShadowReport['groups'] {
   return groups
     .map((group) => ({
@@ -106,7 +114,12 @@ function groupsOf({ groups, represented }: ShadowFindings, choices: ShadowOption
       share: Number((group.requests / Math.max(1, represented)).toPrecision(3)),
       stops: reasonsToStop(group, choices).length > 0,
     }))
-    .sort((one, other) => Number(other.stops) - Number(one.stops) || other.share - one.share)
+    .sort(
+      (one, other) =>
+        Number(other.stops) - Number(one.stops) ||
+        sectionOf(one) - sectionOf(other) ||
+        other.share - one.share,
+    )
 }
 
 function asMissing({ name: node, state }: ShadowedNode): MissingNode[] {

@@ -1,6 +1,8 @@
 // Sums the findings of a shadow run (a comparison of live requests against a planned configuration): in a
 // worker, in a node, and for the cluster.
+import { lacksOperation } from '../../reports/shadow-groups.ts'
 import type { ShadowFindings, ShadowGroup, ValidatedRequests } from '../../reports/shadow-report.ts'
+import { sumOfGroups, UnmatchedPaths } from './unmatched-paths.ts'
 
 /**
  * A global plugin can produce a group for each of 10,000 routes. Beyond this number, the groups of one kind
@@ -9,10 +11,13 @@ import type { ShadowFindings, ShadowGroup, ValidatedRequests } from '../../repor
 const groupsMax = 100
 /** Further operations are counted together, so that the reply fits in one message between nodes. */
 const operationsMax = 200
+/** The limits of a group's `other_examples`, for the same reason. */
+const examplesMax = { count: 3, characters: 200 }
 
 export class ShadowTally {
   readonly counts = { requests: 0, compared: 0, represented: 0, waiting: 0, skipped_bodies: 0 }
   readonly #groups = new Map<string, ShadowGroup>()
+  readonly #unmatched = new UnmatchedPaths()
   readonly #unknown = new Set<string>()
   readonly #unjudged = new Set<string>()
   readonly #limited: Record<string, number> = {}
@@ -37,28 +42,32 @@ export class ShadowTally {
     this.#routes.clear()
     return {
       ...this.counts,
-      groups: [...this.#groups.values()],
+      // A node before 0.10.0 merges the paths into one group, and shows the first.
+      groups: [...this.#unmatched.groups, ...this.#groups.values()],
       unknown: [...this.#unknown],
       unjudged: [...this.#unjudged],
       limited: { ...this.#limited },
       validated: [...this.#validated.values()],
       checks_thresholds: true,
+      lists_paths: true,
       routes,
     }
   }
 
   #addGroup(group: ShadowGroup): void {
-    const { kind, before, after, without, differs, validation, is_certain } = group
-    const exactKey = JSON.stringify([kind, before, after, without, differs, validation])
+    const unlisted = lacksOperation(group) && group.path ? this.#unmatched.add(effectOf(group), group) : group
+    if (!unlisted) return
+    this.#mergeGroup(lacksOperation(unlisted) ? { ...unlisted, method: '', path: '' } : unlisted)
+  }
+
+  #mergeGroup(group: ShadowGroup): void {
+    const { kind, before, without } = group
+    const exactKey = effectOf(group)
     const isMixed = group.is_mixed || (this.#groups.size >= groupsMax && !this.#groups.has(exactKey))
     // The key of a merged group keeps everything that determines whether the group stops the run.
     const key = isMixed ? [kind, before.status === null, without.length > 0].join() : exactKey
     const known = this.#groups.get(key) ?? { ...group, requests: 0, is_mixed: isMixed }
-    this.#groups.set(key, {
-      ...known,
-      is_certain: known.is_certain && is_certain,
-      requests: known.requests + group.requests,
-    })
+    this.#groups.set(key, { ...sumOfGroups(known, group), ...examplesOf(known, group) })
   }
 
   #addValidated(counts: ValidatedRequests): void {
@@ -70,4 +79,24 @@ export class ShadowTally {
       sums[name] += known?.[name] ?? 0
     this.#validated.set(keyOf(sums), sums)
   }
+}
+
+function effectOf({ kind, before, after, without, differs, validation }: ShadowGroup): string {
+  return JSON.stringify([kind, before, after, without, differs, validation])
+}
+
+/** Merges the examples of two groups. Another method says more than another path, so it is preferred. */
+function examplesOf(known: ShadowGroup, added: ShadowGroup): Partial<ShadowGroup> {
+  // Behind request-validator, a node before 0.10.0 sends no path.
+  const { method, path } = known.path || known.is_mixed ? known : added
+  const all = [known, added]
+    .flatMap((group) => [
+      ...(group.path ? [`${group.method} ${group.path}`] : []),
+      ...(group.other_examples ?? []),
+    ])
+    .map((example) => example.slice(0, examplesMax.characters).toWellFormed())
+  const byMethod = [...Map.groupBy(all, (example) => example.split(' ', 1)[0]).values()]
+  const distinct = [...new Set([...byMethod.flatMap((examples) => examples.slice(0, 1)), ...all])]
+  const others = distinct.slice(path ? 1 : 0).slice(0, examplesMax.count)
+  return { method, path, ...(others.length > 0 && { other_examples: others }) }
 }

@@ -38,13 +38,10 @@ function rejection({ plugin, validations }: Validated): ValidatorResult | undefi
   return validations.find((result) => result.plugin === plugin)
 }
 
-/**
- * Returns the path template of the operation, since path parameters are values. Returns an empty string if
- * there is no operation, and undefined if no validator has seen the request.
- */
+/** Returns the path template of the request's operation on either side, or undefined if it has none. */
 export function pathTemplate(before: Validated, after: Validated): string | undefined {
-  const result = after.validations.at(-1) ?? before.validations.at(-1)
-  return result && (operationOf(result) ?? '').replace(/^\S+ /, '')
+  const result = [...before.validations, ...after.validations].findLast(({ operation }) => operation)
+  return result && operationOf(result)?.replace(/^\S+ /, '')
 }
 
 export function operationOf({ operation }: ValidationResult): string | null {

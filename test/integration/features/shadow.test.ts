@@ -328,6 +328,51 @@ describe('a shadow run in a worker @slow', () => {
     expect(notJudged).to.deep.equal(['changed plugin rate-limiting'])
   })
 
+  describe('with a validator', () => {
+    const withDocument = (paths: object, config = {}) =>
+      withPlugin('oas-validation', { api_spec: JSON.stringify({ openapi: '3.1.0', paths }), ...config })
+    const items = { '/items/{id}': { get: {} } }
+
+    async function examplesOf(line: string): Promise<string[]> {
+      const { groups } = await compare(line, ['X-Token', 'secret'])
+      expect(JSON.stringify(groups)).not.to.include('secret')
+      return groups.map(({ method, path }) => `${method} ${path}`)
+    }
+
+    it('reports the method and path of a request without an operation, as bounded text', async () => {
+      await apply()
+      await shadow(withDocument(items))
+      expect(await examplesOf('GET /items/1')).to.deep.equal([])
+      expect(await examplesOf('DELETE /items/1?secret')).to.deep.equal(['DELETE /items/1'])
+      expect(await examplesOf('GET /health;secret')).to.deep.equal(['GET /health'])
+      expect(await examplesOf(`GET /${'x'.repeat(4000)}`)).to.deep.equal([`GET /${'x'.repeat(499)}`])
+      const reversing = Buffer.from('\u202e\u009b').toString('latin1')
+      expect(await examplesOf(`GET /${reversing}`)).to.deep.equal(['GET /%E2%80%AE%C2%9B'])
+    })
+
+    it('reports the template of an operation that the new document lacks', async () => {
+      await apply(withDocument(items))
+      await shadow(withDocument({ '/other': { get: {} } }))
+      expect(await examplesOf('GET /items/secret')).to.deep.equal(['GET /items/{id}'])
+    })
+
+    it('reports a path for request-validator, which has no operations', async () => {
+      await apply()
+      const parameter_schema = [{ in: 'query', name: 'page', required: true }]
+      await shadow(withPlugin('request-validator', { parameter_schema }))
+      expect(await examplesOf('GET /items?secret')).to.deep.equal(['GET /items'])
+    })
+
+    it('does not list a validator that stops or starts to only notify as not judged', async () => {
+      const notifying = withDocument(items, { notify_only_request_validation_failure: true })
+      await apply(notifying)
+      expect((await shadow(withDocument(items))).notJudged).to.deep.equal([])
+      expect((await compare('GET /health')).groups.map(({ kind }) => kind)).to.deep.equal(['refused'])
+      await apply()
+      expect((await shadow(notifying)).notJudged).to.deep.equal([])
+    })
+  })
+
   it('leaves the body to the real request, and reports the plugin that needs it', async () => {
     await apply()
     await shadow(

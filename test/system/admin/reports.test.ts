@@ -22,6 +22,7 @@ const rareMembers = Object.values({
   'an overload, or a slow or failed service': ['crowded_by', 'slow', 'overdue', 'diverted'],
   'a shadow run that leaves too few healthy targets': ['lacks_target'],
   'a shadow run in which a validator rejects requests': ['validation', 'plugin', 'operation', 'rule'],
+  'a shadow run with several paths on one route': ['other_examples'],
   'a plugin that validates requests': ['violation', 'operation', 'old_bytes', 'new_bytes'],
   'a pruned log': ['pruned'],
   'a running activation of a key': ['key', 'done', 'rows'],

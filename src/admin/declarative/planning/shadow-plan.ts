@@ -204,6 +204,8 @@ function isFullyEvaluated({ kind, action, before, after, fields }: Change, entit
 function hasComparableEffect(row: Row, { traitsOf }: Entity): boolean {
   const traits = traitsOf?.(row)
   const role = declaredRole(traits, row.config as JsonObject)
+  // A validator that only notifies is harmless, and a run reports the requests that it would flag.
+  if (role === 'harmless' && traits?.validatesRequests) return true
   if (role === 'harmless') return row.name === 'cors' || row.name === 'redirect' || editsOnlyHeaders(row)
   return !traits?.dependsOnTraffic && (role === 'refuses' || role === 'identifies' || role === 'intercepts')
 }
