@@ -32,7 +32,7 @@ const numberPattern = /^-?(?:\d+(?:\.\d+)?|[1-9](?:\.\d+)?e[+-]?\d+)$/i
 const mixedItemsMax = 16
 
 export class Parameter {
-  readonly definition: ParameterDefinition
+  readonly #definition: ParameterDefinition
   readonly #subject: Subject
   readonly #schema: ParameterSchema | undefined
   /** Undefined if a list is sent by repeating the parameter. */
@@ -44,7 +44,7 @@ export class Parameter {
   readonly #hasType: boolean
 
   constructor(definition: ParameterDefinition, schema: ParameterSchema | undefined) {
-    this.definition = definition
+    this.#definition = definition
     this.#subject = subjectOf(definition)
     this.#schema = schema
     this.#delimiter = delimiterOf(definition)
@@ -52,7 +52,7 @@ export class Parameter {
   }
 
   check(source: ParameterValues, validation: Validation): Violation | undefined {
-    const { in: location, name, required, allowEmptyValue } = this.definition
+    const { in: location, name, required, allowEmptyValue } = this.#definition
     if (this.#schema && source.hasLookalike(location, name))
       return this.#violation('must be spelled exactly as declared')
     const values = source.all(location, name)
@@ -97,7 +97,7 @@ export class Parameter {
   }
 
   #decode(values: readonly string[]): string[] | undefined {
-    const decoded = values.map((value) => decodeValue(this.definition.in, value))
+    const decoded = values.map((value) => decodeValue(this.#definition.in, value))
     return decoded.every((text) => text !== undefined) ? decoded : undefined
   }
 

@@ -33,23 +33,32 @@ function serverPathsOf(server: DocumentNode, warnings: Set<string>): string[] {
   const template = String(server.value.url ?? '')
   const variables = new Map(server.entries('variables'))
   let urls = [template.replace(/^\.?\/(?!\/)|^\.$/, '///')]
-  for (const [placeholder, name = ''] of template.matchAll(variablePattern)) {
-    const values = valuesOf(name, variables.get(name), warnings)
-    const filled = urls.flatMap((url) => values.map((value) => url.replace(placeholder, () => value)))
+  for (const placeholder of new Set(template.match(variablePattern))) {
+    const name = placeholder.slice(1, -1)
+    const values = valuesOf(name, variables.get(name), template.startsWith(placeholder), warnings)
+    const filled = urls.flatMap((url) => values.map((value) => url.replaceAll(placeholder, () => value)))
     urls = [...new Set(filled.map(withEmptyOrigin))]
     if (urls.length > basePathsMax) throw server.error('has too many base paths; set custom_base_path')
   }
   return urls.map((url) => withEmptyOrigin(url).replace(/^\/\//, ''))
 }
 
-/** Without an `enum`, any value is allowed. But a parameter in a path matches exactly one segment. */
-function valuesOf(name: string, variable: DocumentNode | undefined, warnings: Set<string>): string[] {
+/**
+ * Without an `enum`, any value is allowed. But a parameter in a path matches exactly one segment, and a variable
+ * at the start stands for the origin. The default is listed too, since a literal segment takes precedence.
+ */
+function valuesOf(
+  name: string,
+  variable: DocumentNode | undefined,
+  isFirst: boolean,
+  warnings: Set<string>,
+): string[] {
   if (!variable) return [anyValue]
   const { enum: allowed, default: initial } = variable.value
   if (allowed != null) return [allowed].flat().map(String)
   const value = String(initial ?? '')
-  if (!value.includes('/')) return value === '' ? ['', anyValue] : [anyValue]
-  if (/[^/]/.test(withEmptyOrigin(value)))
+  if (!value.includes('/')) return isFirst ? [value] : [value, anyValue]
+  if (!/^\/\/\/?$/.test(withEmptyOrigin(value)))
     warnings.add(`the server variable ${name} accepts only its default; list other paths in custom_base_path`)
   return [value]
 }

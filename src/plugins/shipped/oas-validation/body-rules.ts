@@ -32,7 +32,7 @@ export async function compileBodyRules(
   for (const [name, content] of body?.entries('content') ?? []) {
     const type = parseMediaType(name) ?? parseMediaType(name.split(';')[0] as string)
     if (!type) throw content.error('is not a media type')
-    const isChecked = includesJson(type.essence) && !isFile(content)
+    const isChecked = includesJson(type.essence) && !isFile(content, !isJson(type.essence))
     const validate = isChecked ? await compileSchema(content) : undefined
     if (!isChecked || !isJson(type.essence)) onUnchecked(type.essence)
     variants.push({ ...type, validate })
@@ -46,24 +46,26 @@ export async function compileBodyRules(
   return {
     isRequired: variants.length > 0 && body?.flag('required') === true && canBeRequired,
     contentOf: (type) =>
-      closestOf(
-        rangesOf(type)
-          .map((range) => byEssence.get(range))
-          .find(Boolean) ?? [],
-        type,
-      ),
+      rangesOf(type)
+        .values()
+        .map((range) => closestOf(byEssence.get(range) ?? [], type))
+        .find(Boolean),
     typeRule: variants.length > 0 ? `must be ${names.join(' or ')}` : undefined,
   }
 }
 
-/** An uploaded file can be JSON, but its schema describes bytes. */
-function isFile({ value, document, pointer }: DocumentNode): boolean {
+/**
+ * An uploaded file can be JSON, but its schema describes bytes.
+ * @param isRange  true for a key such as `application/*`. With a JSON type, `contentMediaType` describes a JSON string.
+ */
+function isFile({ value, document, pointer }: DocumentNode, isRange: boolean): boolean {
   const schemas = new Set<Json | undefined>([value.schema])
   for (const schema of schemas) {
     if (!isObject(schema)) continue
-    if (schema.format === 'binary') return true
+    if (schema.format === 'binary' || (isRange && schema.contentMediaType)) return true
     if (typeof schema.$ref === 'string')
       schemas.add(resolveReference(document, schema.$ref, `${pointer}/schema`))
+    for (const part of [schema.allOf].flat()) schemas.add(part)
   }
   return false
 }
@@ -80,19 +82,30 @@ function closestOf(variants: readonly Variant[], type: MediaType): Pick<Variant,
   if (variants.length <= 1) return variants[0]
   const sent = Map.groupBy(type.parameters, ([name]) => name)
   const names = variants.flatMap(({ parameters }) => parameters.map(([name]) => name))
-  // Services differ in which copy of a repeated parameter they read.
-  if (names.some((name) => Number(sent.get(name)?.length) > 1)) return undefined
+  // Services differ in which copy of a repeated parameter they read, so each variant must pass.
+  if (names.some((name) => Number(sent.get(name)?.length) > 1)) return { validate: allOf(variants) }
   const ranks = variants.map((variant) => rankOf(variant, (name) => sent.get(name)?.[0]?.[1]))
   const best = Math.max(0, ...ranks)
   const closest = variants.filter((_, index) => ranks[index] === best)
   return closest.length > 0 ? { validate: anyOf(closest) } : undefined
 }
 
-/** Returns -1 for a contradiction, and 0 if the request lacks a parameter or spells its charset otherwise. */
+/** Returns -1 for a contradiction, and 0 if the request lacks a parameter. The charset only breaks ties. */
 function rankOf({ parameters }: Variant, sentValue: (name: string) => string | undefined): number {
-  const different = parameters.filter(([name, value]) => sentValue(name) !== value)
-  if (different.length === 0) return 1 + parameters.length
-  return different.some(([name]) => name !== 'charset' && sentValue(name) !== undefined) ? -1 : 0
+  const isShared = ([name, value]: readonly [string, string]) => sentValue(name) === value
+  const [charset] = parameters.filter(([name]) => name === 'charset')
+  const others = parameters.filter((one) => one !== charset)
+  if (others.some((one) => !isShared(one) && sentValue(one[0]) !== undefined)) return -1
+  if (!others.every(isShared)) return 0
+  return 3 * others.length + (!charset ? 2 : isShared(charset) ? 3 : 1)
+}
+
+function allOf(variants: readonly Variant[]): Validate {
+  return (value, steps) =>
+    variants
+      .values()
+      .map(({ validate }) => validate?.(value, steps))
+      .find(Boolean)
 }
 
 function anyOf([first, ...others]: readonly Variant[]): Validate | undefined {

@@ -10,7 +10,7 @@ export interface PathMatch<T> {
   readonly entries: readonly PathEntry<T>[]
   /** The values of the parameters in their order, still percent-encoded. */
   readonly values: readonly string[]
-  /** The values of another valid split, if a segment has several parameters. */
+  /** The values of another split, if a segment has several parameters. Services use either. */
   readonly otherValues?: readonly string[] | undefined
 }
 
@@ -89,7 +89,8 @@ export class PathTree<T> {
     const early = search(this.#root, wanted, 1, [])
     if (!early || !this.#hasSharedSegments) return early
     const usual = search(this.#root, { ...wanted, split: splitLikeServices }, 1, [])
-    return usual && { ...usual, otherValues: early.values }
+    const isSame = usual?.values.every((value, index) => value === early.values[index])
+    return !usual || isSame ? early : { ...usual, otherValues: early.values }
   }
 }
 

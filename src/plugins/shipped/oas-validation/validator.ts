@@ -1,5 +1,6 @@
 // Checks requests against the operations of an OpenAPI document.
 import { yieldToEventLoop } from '../../../base/event-loop.ts'
+import { decodeParameter } from '../../../base/http/query.ts'
 import { encodePath, normalizePath } from '../../../base/http/request-path.ts'
 import type { Json } from '../../../base/json.ts'
 import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
@@ -7,7 +8,6 @@ import type { CompileResult } from '../../../model/entities/plugins.ts'
 import type { AccessTools } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
 import { checkMemoryToCompile, compileField } from '../../kit/validation/compilation.ts'
-import type { Parameter } from '../../kit/validation/parameter.ts'
 import { ParameterValues } from '../../kit/validation/parameter-values.ts'
 import { checkBody } from '../../kit/validation/request-body.ts'
 import { SharedResults } from '../../kit/validation/shared-results.ts'
@@ -125,11 +125,12 @@ async function checkMatch(
   validation: Validation,
 ): Promise<Violation | undefined> {
   let violation: Violation | undefined
-  // The first operation is checked last, so that its violation is reported.
-  for (const entry of match.entries.toReversed()) {
-    violation = await checkOperation(entry, match, validation)
-    if (!violation) break
-  }
+  // The first operation and the usual split are checked last, so that their violation is reported.
+  for (const entry of match.entries.toReversed())
+    for (const values of match.otherValues ? [match.otherValues, match.values] : [match.values]) {
+      violation = await checkOperation(entry, values, validation)
+      if (!violation) return undefined
+    }
   return violation
 }
 
@@ -141,32 +142,26 @@ function pathOf({ path, matchedPath, service }: TypedRequest, config: OasConfig)
   return normalizePath((isWithin ? path.slice(base.length) : path) || '/')
 }
 
-/** Returns the method that a CORS preflight asks for. */
-function announcedMethod({ method, incoming: { headers } }: TypedRequest): string | undefined {
+/** Returns the method that a CORS preflight asks for. WordPress takes the method of any request from `_method`. */
+function announcedMethod({ method, query, incoming: { headers } }: TypedRequest): string | undefined {
   if (method !== 'OPTIONS' || !headers.has('origin')) return undefined
+  if (/(?:^|[&;]) *[_.]method/i.test(decodeParameter(query ?? ''))) return undefined
   const [first, second] = headers.all('access-control-request-method')
   return second === undefined ? first : undefined
 }
 
 async function checkOperation(
   { value: operation, names }: PathEntry<Operation>,
-  { values, otherValues }: PathMatch<Operation>,
+  pathValues: readonly string[],
   validation: Validation,
 ): Promise<Violation | undefined> {
   validation.setOperation(operation.name)
   const { parameters, definitions, declared, body } = await operation.checks()
-  const sourceWith = (pathValues: readonly string[]) =>
-    new ParameterValues(validation.request, definitions, (name) => pathValues[names.indexOf(name)])
-  let source = sourceWith(values)
-  // In `a.tar.gz`, the extension is `tar.gz` only if its schema rules out `gz`.
-  const needsMore = (parameter: Parameter) => {
-    const index = parameter.definition.in === 'path' ? names.indexOf(parameter.definition.name) : -1
-    return (
-      Number(otherValues?.[index]?.length) > Number(values[index]?.length) &&
-      parameter.check(source, validation)
-    )
-  }
-  if (otherValues && parameters.some(needsMore)) source = sourceWith(otherValues)
+  const source = new ParameterValues(
+    validation.request,
+    definitions,
+    (name) => pathValues[names.indexOf(name)],
+  )
   for (const parameter of parameters) {
     const violation = parameter.check(source, validation)
     if (violation) return violation

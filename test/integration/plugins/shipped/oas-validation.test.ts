@@ -97,7 +97,7 @@ describe('oas-validation', () => {
       expect(await send('/files/.tar:get')).equal(noOperation)
     })
 
-    it('splits a segment as services do, and otherwise only if the last value needs more', async () => {
+    it('splits a segment at its last or its first separator', async () => {
       const use2 = (first: Json, second: Json, template = '/{a}.{b}', more: JsonObject = {}) =>
         use(
           documentOf({
@@ -107,8 +107,9 @@ describe('oas-validation', () => {
       await use2({}, { enum: ['json', 'tar.gz'] })
       for (const path of ['/v1.2.json', '/a.tar.gz']) expect(await send(path), path).equal('valid')
       expect(await send('/a.json.exe')).match(/^400 path parameter b/)
-      await use2({ pattern: '^[a-z]+$' }, {})
-      expect(await send('/a.B!.json')).match(/^400 path parameter a/)
+      await use2(integer, {}, '/{a}-{b}')
+      expect(await send('/12-hello-world')).equal('valid')
+      expect(await send('/x-hello-world')).match(/^400 path parameter a/)
       for (const [style, value] of Object.entries({ matrix: ';b=x;b=y', label: '.x' })) {
         await use2({ ...integer, minimum: 100 }, {}, '/{a}{b}', { style })
         expect(await send(`/123${value}`), style).equal('valid')
@@ -149,6 +150,19 @@ describe('oas-validation', () => {
           warnings.some(({ message }) => /only its default/.test(message)),
           url,
         ).equal(base === '/sell/v1')
+      }
+    })
+
+    it('gives a variable one value, and never turns the origin into a path segment', async () => {
+      const variables = { h: { default: '' }, v: { default: 'v1' }, e: { default: 'a', enum: ['a', 'b'] } }
+      const paths = {
+        '/items': { get: { parameters: [{ in: 'query', name: 'k', required: true }] } },
+        '/{id}': { get: {}, servers: [{ url: '/v1' }] },
+      }
+      const results = { '{h}/v2': '/x/v2/items?k=1', '/{e}/{e}': '/a/b/items?k=1', '/{v}': '/v1/items' }
+      for (const [url, target] of Object.entries(results)) {
+        await use(documentOf(paths, { servers: [{ url, variables }] }), { include_base_path: true })
+        expect(await send(target), url).match(/^400/)
       }
     })
 
@@ -509,7 +523,10 @@ describe('oas-validation', () => {
     })
 
     it('recognizes a file behind $ref', async () => {
-      const schemas = { A: { $ref: '#/components/schemas/B' }, B: { type: 'string', format: 'binary' } }
+      const schemas = {
+        A: { $ref: '#/components/schemas/B' },
+        B: { allOf: [{ type: 'string', format: 'binary' }] },
+      }
       const requestBody = bodyOf({ $ref: '#/components/schemas/A' }, '*/*')
       await use(documentOf({ '/': { post: { requestBody } } }, { components: { schemas } }))
       expect(await post('{}')).equal('valid')
@@ -542,10 +559,15 @@ describe('oas-validation', () => {
       for (const sent of ['', ';Version="1"', ';charset=utf-8;version=1'])
         expect(await postAs(sent), sent).equal('valid')
       expect(await postAs(';version=2')).equal('400 body must have the property "first"')
-      for (const sent of [';version=3', ';version=1;version=2'])
-        expect(await postAs(sent)).equal(
-          '400 Content-Type must be application/json; version=1 or application/json; version=2',
-        )
+      expect(await postAs(';version=1;version=2')).equal('400 body must have the property "first"')
+      expect(await postAs(';version=3')).equal(
+        '400 Content-Type must be application/json; version=1 or application/json; version=2',
+      )
+      await useVariants({ '': 'first', ';charset=utf-8;version=2': 'name' })
+      expect(await postAs(';version=2')).equal('valid')
+      const content = { 'application/json;version=1': {}, 'application/json;version=2': {}, '*/*': {} }
+      await use(documentOf({ '/': { post: { requestBody: { content } } } }))
+      expect(await postAs(';version=3')).equal('valid')
 
       const { config } = await useVariants({ '': 'first', '; charset=utf-8': undefined })
       for (const sent of ['', ';a=b']) expect(await postAs(sent), sent).match(/^400 body must have/)
@@ -651,7 +673,8 @@ describe('oas-validation', () => {
         send(path, headers, { method: 'OPTIONS', ...request })
       const headers = asking('POST')
       expect(await options(headers)).equal('valid')
-      expect(await options(headers, '/other')).equal(noOperation)
+      for (const path of ['/other', '/?a=1&%5Fmethod=POST'])
+        expect(await options(headers, path)).equal(noOperation)
       expect(await options(headers, '/', { body: '{}' })).equal(noOperation)
       expect(await send('/', headers, { method: 'DELETE' })).equal(noOperation)
       for (const others of [

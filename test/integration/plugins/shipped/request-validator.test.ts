@@ -44,7 +44,7 @@ describe('request-validator', () => {
     ])
     expect((await compile(config as never)).map(({ message }) => message)).deep.equal([
       'these patterns are not checked: #/pattern',
-      'these parts are not checked: keywords of draft 7 that draft 4 lacks (#/$schema)',
+      'these parts are not checked: keywords that the dialect at #/$schema has and draft 4 lacks',
       'these patterns are not checked: query parameter a at #/pattern',
     ])
     expect(await plugin.refusalOf({ parameter_schema })).contain('set skip_unsupported_patterns')

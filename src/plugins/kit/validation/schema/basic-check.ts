@@ -75,7 +75,8 @@ function byType(
 
 function stringCheck({ keywords, document }: SchemaNode): CheckOf<string> | undefined {
   const checkLength = countCheck('Length', 'character', keywords.minLength, keywords.maxLength)
-  const format = keywords.format === undefined ? undefined : document.unchecked
+  const hasFormat = (keywords.format ?? keywords.contentEncoding ?? keywords.contentMediaType) !== undefined
+  const format = hasFormat ? document.unchecked : undefined
   if (!checkLength && !format) return undefined
   return (text, steps) => checkLength?.(codePointCount(text, steps)) ?? format?.apply()
 }

@@ -8,25 +8,33 @@ export type UnionKeyword = 'anyOf' | 'oneOf'
 
 export interface Discriminator {
   readonly property: string
-  /** For each value of the property, the indexes of the branches that it selects. Usually there is one. */
+  /**
+   * For each value of the property, the indexes of the branches that it selects. Usually there is one. Without
+   * any, the union is a plain one.
+   */
   readonly branches: ReadonlyMap<string, readonly number[]>
-  /** The values that are allowed, although the document does not say which branch they stand for. */
+  /** The values that stand for one of their branches, although the document does not say which. */
   readonly ambiguous: ReadonlySet<string>
   /**
-   * Undefined if other values are invalid. That is unknown if a branch is inline, or if the discriminator is
+   * True if other values are invalid. That is unknown if a branch is inline, or if the discriminator is
    * inherited: springdoc writes no mapping for the names that Jackson gives to subclasses.
    */
-  readonly byFoldedName: ReadonlyMap<string, number> | undefined
+  readonly isComplete: boolean
+  /** The branches for which the document declares no value, by their folded names. */
+  readonly unmapped: ReadonlyMap<string, number>
 }
 
 /** A branch that allows an object. */
 interface Branch {
   readonly index: number
-  /** The target of its `$ref`. An inline branch has no name. */
+  /** The target of its `$ref`. An inline branch has none, and so no name. */
   readonly target: SchemaNode | undefined
+  readonly name: string | undefined
   /** The schemas that it consists of, with its nearest parent first. */
   readonly parts: readonly SchemaNode[]
 }
+
+type Selection = Map<string, readonly Branch[]>
 
 export function declaredProperty({ source, document }: SchemaNode): string | undefined {
   const property = document.isOpenApi ? memberAt(source, ['discriminator', 'propertyName']) : undefined
@@ -34,43 +42,47 @@ export function declaredProperty({ source, document }: SchemaNode): string | und
 }
 
 /** Finds the discriminator beside a union, or else in the common parent of its branches. */
-export function readDiscriminator(node: SchemaNode, keyword: UnionKeyword): Discriminator | undefined {
-  if (!node.document.isOpenApi) return undefined
-  const schemas = node.children(keyword)
-  const branches = schemas
-    .map((schema, index) => ({ index, target: schema.target(), parts: schema.included('allOf') }))
-    .filter(({ parts }) => parts.every(({ keywords }) => allowedTypes(keywords) & typeBits.object))
-  const isOwn = declaredProperty(node) !== undefined
-  const property = declaredProperty(node) ?? inheritedProperty(node, branches)
-  if (property === undefined) return undefined
-
-  const parts = isOwn ? [node] : [...new Set(branches.flatMap(({ parts }) => parts))]
-  const mapping = parts.filter((part) => declaredProperty(part) === property).flatMap(mappingOf)
-  const mapped = mapping.map(([tag, to]) => [tag, mappedBranches(node, branches, to)] as const)
-  // Later entries win. A parent's mapping also lists subclasses that this union does not allow.
-  const selected = new Map<string, readonly Branch[]>([
-    ...branches.flatMap((branch) => (branch.target ? [[nameOf(branch.target), [branch]] as const] : [])),
-    ...byDeclaredValue(branches, property),
-    ...mapped.filter(([, found]) => isOwn || found.length > 0),
-  ])
-  const isAmbiguous = ({ length }: readonly Branch[]) =>
-    length === 0 || (length > 1 && length === branches.length)
-  const ambiguous = new Set(selected.entries().flatMap(([tag, found]) => (isAmbiguous(found) ? [tag] : [])))
+export function readDiscriminator(union: SchemaNode, keyword: UnionKeyword): Discriminator | undefined {
+  if (!union.document.isOpenApi) return undefined
+  const branches = union.children(keyword).flatMap(objectBranch)
+  const owner = declaredProperty(union) === undefined ? commonParent(union, branches) : union
+  if (!owner) return undefined
+  const property = declaredProperty(owner) as string
+  const tags = new Map(branches.map((branch) => [branch, declaredTags(branch, property)]))
+  const mapped = byMapping(owner, union, branches)
+  // Later entries win.
+  const declared: Selection = new Map([...byDeclaredValue(tags), ...mapped])
+  const byName = branches.flatMap((branch) => (branch.name ? [[branch.name, [branch]] as const] : []))
+  const selected: Selection = new Map([...byName, ...declared])
+  const unmapped = new Set(branches).difference(new Set(declared.values().flatMap(onlyBranch)))
+  const isOpen = (branch: Branch) => unmapped.has(branch) && Number(tags.get(branch)?.size) > 1
+  const ambiguous = [...declared].filter(
+    ([tag, all]) => !mapped.has(tag) && all.length > 1 && all.some(isOpen),
+  )
   const selectable = new Set([...selected.values()].flat())
-  if (ambiguous.size > 0 || selectable.size < branches.length) reportUnused(node)
-  const isComplete = isOwn && schemas.every(({ keywords }) => keywords.$ref !== undefined)
+  const isMappingBroken = owner === union && mapped.values().some(({ length }) => length === 0)
+  if (ambiguous.length > 0 || isMappingBroken || selectable.size < branches.length) reportUnused(union)
+  if (selectable.size === 0) return undefined
   return {
     property,
-    branches: new Map(selected.entries().map(([tag, found]) => [tag, found.map(({ index }) => index)])),
-    ambiguous,
-    byFoldedName: isComplete ? undefined : byFoldedName(branches),
+    branches: new Map(selected.entries().map(([tag, all]) => [tag, all.map(({ index }) => index)])),
+    ambiguous: new Set(ambiguous.map(([tag]) => tag)),
+    isComplete: owner === union && branches.every(({ target }) => target),
+    unmapped: new Map(
+      byFoldedName([...unmapped])
+        .entries()
+        .map(([name, { index }]) => [name, index]),
+    ),
   }
 }
 
-/** A value that is declared as a parent schema is not checked against the subclass that it selects. */
-export function reportLoneDiscriminator(reference: SchemaNode, target: SchemaNode): void {
-  if (declaredProperty(target) === undefined || target.keywords.oneOf || target.keywords.anyOf) return
-  if (!/\/(?:allOf|anyOf|oneOf)\/\d+$/.test(reference.pointer)) reportUnused(target)
+/** Warns of a discriminator that has no union, unless subclasses inherit it. */
+export function checkDiscriminatorUse(node: SchemaNode): void {
+  const target = node.target()
+  if (target && isLoneParent(target) && !/\/(?:allOf|anyOf|oneOf)\/\d+$/.test(node.pointer))
+    reportUnused(target)
+  const isInline = !/^#\/components\/schemas\/[^/]*$/.test(node.pointer)
+  if (isLoneParent(node) && isInline && !node.keywords.properties) reportUnused(node)
 }
 
 /** Mappings have strings as keys, also where the property is a number or a boolean. */
@@ -83,45 +95,63 @@ export function foldName(name: string): string {
   return name.toLowerCase().replace(/[_-]/g, '')
 }
 
+function isLoneParent(node: SchemaNode): boolean {
+  return declaredProperty(node) !== undefined && !node.keywords.oneOf && !node.keywords.anyOf
+}
+
 function reportUnused({ document, pointer }: SchemaNode): void {
   document.uncheckedParts.add(`discriminator of ${pointer}`)
 }
 
-function inheritedProperty(union: SchemaNode, branches: readonly Branch[]): string | undefined {
-  const inherited = branches.map(({ parts }) => parts.flatMap((part) => declaredProperty(part) ?? []))
-  const common = inherited[0]?.find((property) => inherited.every((names) => names.includes(property)))
-  if (common === undefined && inherited.filter(({ length }) => length > 0).length > 1) reportUnused(union)
+function objectBranch(schema: SchemaNode, index: number): Branch[] {
+  const parts = schema.included('allOf')
+  if (parts.some(({ keywords }) => (allowedTypes(keywords) & typeBits.object) === 0)) return []
+  const target = schema.target()
+  return [{ index, target, name: target?.pointer.replace(/.*\//s, ''), parts }]
+}
+
+function onlyBranch(all: readonly Branch[]): readonly Branch[] {
+  return all.length === 1 ? all : []
+}
+
+function commonParent(union: SchemaNode, branches: readonly Branch[]): SchemaNode | undefined {
+  const [first] = branches
+  if (branches.length === 1 && first?.target && isLoneParent(first.target)) reportUnused(first.target)
+  if (branches.length < 2) return undefined
+  const parents = branches.map(({ parts }) => parts.filter((part) => declaredProperty(part) !== undefined))
+  const common = parents[0]?.find(({ source }) =>
+    parents.every((all) => all.some((one) => one.source === source)),
+  )
+  if (!common && parents.filter((all) => all.some(isLoneParent)).length > 1) reportUnused(union)
   return common
 }
 
-function nameOf({ pointer }: SchemaNode): string {
-  return pointer.slice(pointer.lastIndexOf('/') + 1)
-}
-
-function byFoldedName(branches: readonly Branch[]): Map<string, number> {
-  const named = Map.groupBy(branches, ({ target }) => target && foldName(nameOf(target)))
-  const indexes = new Map<string, number>()
-  for (const [name, [branch, other]] of named) if (name && branch && !other) indexes.set(name, branch.index)
-  return indexes
+function byFoldedName(branches: readonly Branch[]): Map<string, Branch> {
+  const groups = Map.groupBy(branches, ({ name }) => name && foldName(name))
+  return new Map(
+    groups.entries().flatMap(([name, all]) => (name ? onlyBranch(all).map((one) => [name, one]) : [])),
+  )
 }
 
 /**
- * Many documents have no mapping, and give the property an `enum` or `const` instead. If that stands in the
- * parent, it allows a value in every branch, so the names decide.
+ * Many documents have no mapping, and give the property an `enum` or `const` instead. An `enum` in the parent
+ * allows each value in every branch, so the names decide.
  */
-function byDeclaredValue(branches: readonly Branch[], property: string): Map<string, Branch[]> {
+function byDeclaredValue(tags: ReadonlyMap<Branch, ReadonlySet<string>>): Selection {
   const allowing = new Map<string, Branch[]>()
-  for (const branch of branches)
-    for (const tag of declaredTags(branch, property)) {
+  for (const [branch, all] of tags)
+    for (const tag of all) {
       if (!allowing.has(tag)) allowing.set(tag, [])
       allowing.get(tag)?.push(branch)
     }
-  const names = new Map(branches.map((branch) => [branch, branch.target && nameOf(branch.target)]))
-  const folded = byFoldedName(branches)
+  const folded = byFoldedName([...tags.keys()])
   for (const [tag, all] of allowing) {
-    const index = folded.get(foldName(tag))
-    const named = all.find((branch) => names.get(branch) === tag) ?? all.find((one) => one.index === index)
-    if (named) allowing.set(tag, [named])
+    const named = all.find(({ name }) => name === tag) ?? folded.get(foldName(tag))
+    if (named && all.includes(named))
+      allowing.set(
+        tag,
+        all.filter((branch) => branch === named || tags.get(branch)?.size === 1),
+      )
   }
   return allowing
 }
@@ -134,19 +164,22 @@ function declaredTags({ parts }: Branch, property: string): ReadonlySet<string> 
   return others.reduce((common, tags) => common.intersection(tags), first)
 }
 
-function mappingOf({ source }: SchemaNode): [string, Json][] {
-  const mapping = memberAt(source, ['discriminator', 'mapping'])
-  return Object.entries(isObject(mapping) ? mapping : {})
-}
-
-/** Returns the branch that a mapping refers to, or else the nearest one that its target inherits from. */
-function mappedBranches(union: SchemaNode, branches: readonly Branch[], to: Json): Branch[] {
-  const named = branches.findLast(({ target }) => target && (to === target.pointer || to === nameOf(target)))
-  if (named) return [named]
-  const parts = typeof to === 'string' ? partsAt(union, to) : []
-  const [branch] = parts.flatMap((part) => branches.find(({ target }) => target === part) ?? [])
-  if (branch && branch.target !== parts[0]) union.document.uncheckedParts.add(`subclass ${parts[0]?.pointer}`)
-  return branch ? [branch] : []
+/** A target that is not a branch selects the nearest one that it inherits from, or those that include it. */
+function byMapping(owner: SchemaNode, union: SchemaNode, branches: readonly Branch[]): Selection {
+  const mapping = memberAt(owner.source, ['discriminator', 'mapping'])
+  const byTarget = new Map<Json | undefined, Branch>()
+  for (const branch of branches) byTarget.set(branch.target?.pointer, branch).set(branch.name, branch)
+  const branchesOf = (to: Json): readonly Branch[] => {
+    const named = byTarget.get(to)
+    if (named) return [named]
+    const parts = typeof to === 'string' ? partsAt(union, to) : []
+    const [target] = parts
+    const [parent] = parts.flatMap(({ pointer }) => byTarget.get(pointer) ?? [])
+    if (!parent) return target ? branches.filter((branch) => branch.parts.includes(target)) : []
+    if (parent.target !== target) union.document.uncheckedParts.add(`subclass ${target?.pointer}`)
+    return [parent]
+  }
+  return new Map(Object.entries(isObject(mapping) ? mapping : {}).map(([tag, to]) => [tag, branchesOf(to)]))
 }
 
 /** No request is checked against a target that is not a branch, so it may be remote or broken. */

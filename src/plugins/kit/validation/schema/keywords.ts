@@ -90,6 +90,8 @@ const table = {
   maxLength: [count],
   pattern: [text],
   format: [anything],
+  contentEncoding: [anything, 7],
+  contentMediaType: [anything, 7],
   minItems: [count],
   maxItems: [count],
   uniqueItems: [flag],
@@ -143,10 +145,11 @@ export function readKeywords(source: JsonObject, draft: number, pointer: string)
   return keywords
 }
 
-/** Returns undefined for a URI that names no draft, such as that of OpenAPI's own dialect. */
-export function draftOf(metaSchemaUri: Json | undefined): number | undefined {
-  const [, draft] = /json-schema\.org\/draft[-/](\d+)/.exec(JSON.stringify(metaSchemaUri ?? '')) ?? []
-  return draft === undefined ? undefined : Number(draft)
+/** True if a declared dialect may have keywords that `draft` lacks. Drafts 4 to 7 only added keywords. */
+export function isOtherDialect(metaSchemaUri: Json, draft: number): boolean {
+  if (!metaSchema.fits(metaSchemaUri)) return true
+  const declared = Number(/json-schema\.org\/draft[-/](\d+)/.exec(metaSchemaUri)?.[1] ?? draft)
+  return draft <= 7 ? declared > draft : declared !== draft
 }
 
 function shape<T>(problem: string, fits: (value: Json) => boolean): Shape<T> {

@@ -6,7 +6,7 @@ import { arrayChecks, unevaluatedItems } from './array-checks.ts'
 import { basicCheck } from './basic-check.ts'
 import { attempt, type Check, type SchemaViolation, sequence, violation } from './check.ts'
 import { combinedChecks } from './combined-checks.ts'
-import { reportLoneDiscriminator } from './discriminator.ts'
+import { checkDiscriminatorUse } from './discriminator.ts'
 import { StepsExceeded, UnsupportedSchema } from './errors.ts'
 import type { Dialect } from './keywords.ts'
 import { objectChecks, unevaluatedProperties } from './object-checks.ts'
@@ -121,7 +121,8 @@ export class SchemaCompiler {
     if (--this.#schemasLeftInStep < 0) return this.#defer({ node, readOnly: inherited })
     if (node.isFalse) return sequence([() => notAllowed])
     const { $schema, nullable } = node.keywords
-    if ($schema) node.document.reportOtherDraft($schema, `${node.pointer}/$schema`)
+    if ($schema) node.document.checkDialect($schema, `${node.pointer}/$schema`)
+    checkDiscriminatorUse(node)
     const readOnly = readOnlyNames(node, inherited)
     const unevaluated = [unevaluatedProperties(node, this.#nested), unevaluatedItems(node, this.#nested)]
     const others = [
@@ -144,7 +145,6 @@ export class SchemaCompiler {
     const node = from.target()
     if (!node) return undefined
     checkReferenceChains(node)
-    reportLoneDiscriminator(from, node)
     const readOnly = namesAffecting(node, inherited)
     const key = JSON.stringify([node.pointer, readOnly])
     const known = this.#compiled.get(key) ?? this.#pending.get(key)

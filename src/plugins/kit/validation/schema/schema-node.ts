@@ -3,7 +3,14 @@ import { isObject, type Json, type JsonObject } from '../../../../base/json.ts'
 import type { Check } from './check.ts'
 import { UnsupportedSchema } from './errors.ts'
 import { childAt, childPointer, referenceKeys, resolveReference } from './json-pointer.ts'
-import { type Dialect, draftOf, drafts, type Keyword, type Keywords, readKeywords } from './keywords.ts'
+import {
+  type Dialect,
+  drafts,
+  isOtherDialect,
+  type Keyword,
+  type Keywords,
+  readKeywords,
+} from './keywords.ts'
 import { PatternMatchers } from './pattern-matchers.ts'
 import { UncheckedKeywords } from './unchecked-keywords.ts'
 
@@ -38,14 +45,13 @@ export class SchemaDocument {
     this.draft = drafts[options.dialect]
     this.isOpenApi = options.dialect.startsWith('openapi')
     this.patterns = new PatternMatchers(options.skipsUnsupportedPatterns)
-    if (this.isOpenApi) this.reportOtherDraft(childAt(root, 'jsonSchemaDialect'), '#/jsonSchemaDialect')
+    if (this.isOpenApi) this.checkDialect(childAt(root, 'jsonSchemaDialect'), '#/jsonSchemaDialect')
   }
 
   /** All schemas of a document are read in one draft, whatever they declare. */
-  reportOtherDraft(metaSchemaUri: Json | undefined, pointer: string): void {
-    const declared = draftOf(metaSchemaUri) ?? this.draft
-    if (declared !== this.draft)
-      this.uncheckedParts.add(`keywords of draft ${declared} that draft ${this.draft} lacks (${pointer})`)
+  checkDialect(metaSchemaUri: Json | undefined, pointer: string): void {
+    if (metaSchemaUri !== undefined && isOtherDialect(metaSchemaUri, this.draft))
+      this.uncheckedParts.add(`keywords that the dialect at ${pointer} has and draft ${this.draft} lacks`)
   }
 
   /** Returns the same node for all references to one location. */

@@ -1,7 +1,14 @@
 // `anyOf` and `oneOf`.
 import { isObject, type Json } from '../../../../base/json.ts'
 import { attempt, type Check, nestedViolation, quote, type SchemaViolation, violation } from './check.ts'
-import { type Discriminator, foldName, readDiscriminator, tagOf, type UnionKeyword } from './discriminator.ts'
+import {
+  type Discriminator,
+  declaredProperty,
+  foldName,
+  readDiscriminator,
+  tagOf,
+  type UnionKeyword,
+} from './discriminator.ts'
 import { StepsExceeded } from './errors.ts'
 import { childPointer } from './json-pointer.ts'
 import type { Compile, SchemaNode } from './schema-node.ts'
@@ -16,8 +23,12 @@ export function unionCheck(node: SchemaNode, keyword: UnionKeyword, compile: Com
   const union = (among: readonly Check[]) =>
     keyword === 'anyOf' || among.length === 1 ? anyBranch(keyword, among) : oneBranch(among, unchecked)
   if (discriminator) return oncePerValue(selectBranch(keyword, branches, discriminator, union))
-  return withRecursionAdvice(keyword, union(branches))
+  const check = withRecursionAdvice(keyword, union(branches))
+  return declaredProperty(node) === undefined ? check : oncePerValue(check)
 }
+
+/** A shorter value of a discriminator is part of almost any name. */
+const similarCharsMin = 3
 
 const noMatch = {
   anyOf: violation('anyOf', 'must match one of the schemas in anyOf'),
@@ -85,7 +96,7 @@ function selectBranch(
   discriminator: Discriminator,
   union: (among: readonly Check[]) => Check,
 ): Check {
-  const { property, ambiguous, byFoldedName } = discriminator
+  const { property, ambiguous, isComplete, unmapped } = discriminator
   const missing = violation('discriminator', `must have the property ${quote(property)}`)
   const unknown = nestedViolation(
     childPointer('', property),
@@ -96,12 +107,15 @@ function selectBranch(
   const selected = new Map<string | undefined, Check>()
   for (const [tag, indexes] of discriminator.branches) {
     const candidates = indexes.map((index) => branches[index] as Check)
-    selected.set(tag, ambiguous.has(tag) ? tryAny : union(candidates))
+    const check = ambiguous.has(tag) ? anyBranch(keyword, candidates) : union(candidates)
+    selected.set(tag, candidates.length > 0 ? check : tryAll)
   }
   /** `card` suggests `CardPayment`, but may stand for another branch, so it only excuses a second match. */
-  const byResemblance = (names: ReadonlyMap<string, number>, tag: string) =>
-    branches[names.get(tag) ?? -1] ??
-    (tag && names.keys().some((name) => name.includes(tag) || tag.includes(name)) ? tryAny : tryAll)
+  const byResemblance = (tag: string) => {
+    const resembles = (name: string) => name.includes(tag) || tag.endsWith(name)
+    const isSimilar = tag.length >= similarCharsMin && unmapped.keys().some(resembles)
+    return branches[unmapped.get(tag) ?? -1] ?? (isSimilar ? tryAny : tryAll)
+  }
   return (value, steps, evaluated) => {
     if (!isObject(value)) return tryAll(value, steps, evaluated)
     const isPresent = Object.hasOwn(value, property)
@@ -110,9 +124,9 @@ function selectBranch(
     const check = selected.get(tag)
     if (check) return check(value, steps, evaluated)
     const unselected = isPresent ? unknown : missing
-    if (!byFoldedName) return unselected
-    steps.spend((1 + (tag?.length ?? 0) / 8) * (1 + branches.length / 4))
-    const found = byResemblance(byFoldedName, foldName(tag ?? ''))(value, steps, evaluated)
+    if (isComplete) return unselected
+    steps.spend((1 + (tag?.length ?? 0) / 8) * (1 + unmapped.size / 4))
+    const found = byResemblance(foldName(tag ?? ''))(value, steps, evaluated)
     return found === severalMatches ? unselected : found
   }
 }

@@ -151,6 +151,10 @@ describe('a discriminator for subclasses that add only optional properties', () 
       { Body: { oneOf, discriminator: mappedTo('#/components/schemas/%43at') } },
       'c',
     ],
+    'by a target that a branch wraps': [
+      { Body: { oneOf: [{ allOf: [component('Cat')] }, component('Dog')], discriminator: mappedTo('Cat') } },
+      'c',
+    ],
     'by a subclass of a branch': [
       { Body: { oneOf, discriminator: mappedTo('Kitten') } },
       'c',
@@ -174,13 +178,62 @@ describe('a discriminator for subclasses that add only optional properties', () 
     expect(violationOf(validate, { type: 'feline', lives: 99 })).not.to.equal('valid')
   })
 
-  it("accepts any branch for a value that is part of a branch's name, or contains one", () => {
-    const { validate } = inspectBody({ ...subclasses, ...inherited({}) })
-    for (const type of ['ca', 'com.example.Cat']) {
+  it("accepts any branch for a value that resembles a branch's name, unless a mapping covers it", () => {
+    const Body = { oneOf: [component('HouseCat'), component('Dog')] }
+    const schemas = { ...subclasses, ...inherited({}), HouseCat: subclasses.Cat, Body }
+    const { validate } = inspectBody(schemas)
+    for (const type of ['cat', 'com.example.HouseCat']) {
       expect(violationOf(validate, { type, lives: 3 })).to.equal('valid')
       expect(violationOf(validate, { type, lives: 99, bark: 1 })).not.to.equal('valid')
     }
-    expect(violationOf(validate, { type: '' })).to.equal('/type must be one of the allowed values')
+    const mapped = inspectBody({ ...schemas, Pet: inherited({}, mappedTo('HouseCat')).Pet })
+    for (const found of [validate({ type: 'o' }), mapped.validate({ type: 'cat' })])
+      expect(found?.rule).to.equal('must be one of the allowed values')
+  })
+
+  it('admits no subclass that the union leaves out', () => {
+    const enums = inspectBody({ ...subclasses, ...inherited({ enum: ['CAT', 'DOG', 'BIRD'] }) })
+    expect([enums.validate({ type: 'BIRD' })?.keyword, enums.parts]).to.eql(['oneOf', []])
+    const mapping = { wildcat: 'Wild' }
+    const Wild = { allOf: [component('Pet')] }
+    const mapped = inspectBody({
+      ...subclasses,
+      Wild,
+      ...inherited({}, { ...discriminator, mapping } as never),
+    })
+    expect([mapped.validate({ type: 'wildcat' })?.keyword, mapped.parts]).to.eql(['oneOf', []])
+  })
+
+  it('tries each branch that declares the value itself', () => {
+    const card = (name: string) => ({ required: [name], properties: { type: { const: 'card' } } })
+    const Body = { oneOf: [component('Card'), component('Saved')], discriminator }
+    const { validate, parts } = inspectBody({ Card: card('number'), Saved: card('token'), Body })
+    expect([validate({ type: 'card', token: 1 }), parts]).to.eql([undefined, []])
+    expect(validate({ type: 'card', token: 1, number: 1 })?.keyword).to.equal('oneOf')
+  })
+
+  it("does not take the discriminators of nested unions for a parent's", () => {
+    const Body = { anyOf: [component('Animal'), component('Card'), { type: 'null' }] }
+    const { validate, parts } = inspectBody({
+      ...subclasses,
+      Animal: { oneOf, discriminator: { ...discriminator, mapping: { card: 'Cat' } } },
+      Card: { oneOf: [component('Dog')], discriminator },
+      Body: { anyOf: [Body, { type: 'null' }] },
+    })
+    expect([validate({ type: 'card' }), parts]).to.eql([undefined, []])
+  })
+
+  it('keeps a oneOf of constraints in the parent exclusive', () => {
+    const Pet = { discriminator: mappedTo('Cat'), oneOf: [{ required: ['a'] }, { required: ['b'] }] }
+    const { validate } = inspectBody({ ...subclasses, Pet, Body: component('Cat') })
+    for (const type of ['c', 'Cat']) expect(validate({ type, a: 1, b: 1 })?.keyword).to.equal('oneOf')
+  })
+
+  it('warns if it stands apart from the union, but not if a subclass only inherits it', () => {
+    const partsOf = (Body: JsonObject) => inspectBody({ ...subclasses, ...inherited({}), Body }).parts
+    expect(partsOf({ allOf: [{ discriminator }, { oneOf }] })).to.eql(['discriminator of Body/allOf/0'])
+    expect(partsOf({ anyOf: [component('Pet'), { type: 'null' }] })).to.eql(['discriminator of Pet'])
+    expect(partsOf(component('Cat'))).to.eql([])
   })
 
   it('accepts any branch, and warns, if nothing ties an allowed value to one', () => {
@@ -213,10 +266,10 @@ describe('a declared dialect', () => {
 
   it('causes a warning if it is not the one in use', () => {
     expect(inspectBody({ Body: { $schema: draft('draft-07') } }).parts).to.eql([
-      'keywords of draft 7 that draft 2020 lacks (Body/$schema)',
+      'keywords that the dialect at Body/$schema has and draft 2020 lacks',
     ])
-    expect(inspectBody({ Body: {} }, false, { jsonSchemaDialect: draft('draft-04') }).parts).to.eql([
-      'keywords of draft 4 that draft 2020 lacks (#/jsonSchemaDialect)',
+    expect(inspectBody({ Body: {} }, false, { jsonSchemaDialect: 'https://example.com/own' }).parts).to.eql([
+      'keywords that the dialect at #/jsonSchemaDialect has and draft 2020 lacks',
     ])
     const jsonSchemaDialect = 'https://spec.openapis.org/oas/3.1/dialect/base'
     expect(

@@ -24,6 +24,11 @@ describe('a keyword that is not checked', () => {
       valid: ['', 'a:b'],
       invalid: [1, 'a:very-long'],
     },
+    contentEncoding: {
+      schema: { oneOf: [{ contentEncoding: 'base64' }, { pattern: '^https:' }] },
+      valid: ['https://a', 'YQ=='],
+      invalid: [1],
+    },
     'two certain matches beside it': {
       schema: { oneOf: [email, short, { minLength: 2 }] },
       valid: ['a', 'abc'],
