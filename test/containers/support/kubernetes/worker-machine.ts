@@ -42,6 +42,9 @@ const podNetwork = {
       hairpinMode: true,
       ipam: { type: 'host-local', subnet: podRange },
     },
+    // Linux acknowledges one TCP keepalive probe per 500 ms. On a busy host, that exceeds the 10 s after
+    // which Node's clients give up with ETIMEDOUT, since they use the host's clock.
+    { type: 'tuning', sysctl: { 'net.ipv4.tcp_invalid_ratelimit': '0' } },
   ],
 }
 
