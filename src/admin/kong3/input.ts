@@ -101,7 +101,9 @@ function textOf(body: Buffer): string {
 function checkValue(value: Json, level = 0): void {
   if (level > maxDepth) throw badRequest(`Nested more than ${maxDepth} levels deep`)
   if (typeof value === 'string' && !isStorable(value))
-    throw badRequest('The body contains a character that cannot be stored: NUL or an unpaired surrogate')
+    throw badRequest(
+      'The body contains a character that cannot be stored: NUL or an unpaired surrogate. Save a UTF-16 file as UTF-8',
+    )
   if (typeof value !== 'object' || value === null) return
   for (const [name, inner] of Object.entries(value)) {
     checkValue(name, level)

@@ -1,7 +1,7 @@
 // Checks one parameter. A value has no type on the wire, so it is valid if it fits the schema as a string, a
 // number, a boolean or a list. See https://spec.openapis.org/oas/v3.1.1#style-examples
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
-import { decodeValue, type ParameterName, type ParameterValues } from './parameter-values.ts'
+import { decodeValue, type Location, type ParameterName, type ParameterValues } from './parameter-values.ts'
 import { resolveReference } from './schema/json-pointer.ts'
 import type { Validate } from './schema/schema-compiler.ts'
 import { StepBudget } from './schema/step-budget.ts'
@@ -49,6 +49,10 @@ export class Parameter {
     this.#schema = schema
     this.#delimiter = delimiterOf(definition)
     this.#hasType = !schema || !!checkValue(this.#subject, schema.validate, {}, new StepBudget(10_000))
+  }
+
+  get location(): Location {
+    return this.#definition.in
   }
 
   check(source: ParameterValues, validation: Validation): Violation | undefined {

@@ -28,39 +28,42 @@ export function basePathsOf(
   )
 }
 
-/** A variable can span the origin and the path, so the origin is removed last. */
+/**
+ * Without an `enum`, a variable allows any value. But a parameter in a path matches exactly one segment, and
+ * a variable at the start is the origin. The defaults are listed too, since a literal takes precedence.
+ */
 function serverPathsOf(server: DocumentNode, warnings: Set<string>): string[] {
+  const withDefaults = expand(server, (name, initial) => {
+    if (initial.includes('/') && !/^\/\/\/?$/.test(withEmptyOrigin(initial)))
+      warnings.add(
+        `the server variable ${name} accepts only its default; list other paths in custom_base_path`,
+      )
+    return initial
+  })
+  const isOpen = (name: string, initial: string) =>
+    !initial.includes('/') && !String(server.value.url).startsWith(`{${name}}`)
+  return [...withDefaults, ...expand(server, (name, initial) => (isOpen(name, initial) ? anyValue : initial))]
+}
+
+/**
+ * A variable can span the origin and the path, so the origin is removed last.
+ * @param fill  returns the value of a variable without `enum`
+ */
+function expand(server: DocumentNode, fill: (name: string, initial: string) => string): string[] {
   const template = String(server.value.url ?? '')
   const variables = new Map(server.entries('variables'))
   let urls = [template.replace(/^\.?\/(?!\/)|^\.$/, '///')]
   for (const placeholder of new Set(template.match(variablePattern))) {
     const name = placeholder.slice(1, -1)
-    const values = valuesOf(name, variables.get(name), template.startsWith(placeholder), warnings)
-    const filled = urls.flatMap((url) => values.map((value) => url.replaceAll(placeholder, () => value)))
+    const { enum: allowed, default: initial } = variables.get(name)?.value ?? { enum: anyValue }
+    const values = [allowed ?? fill(name, String(initial ?? ''))].flat()
+    const filled = urls.flatMap((url) =>
+      values.map((value) => url.replaceAll(placeholder, () => String(value))),
+    )
     urls = [...new Set(filled.map(withEmptyOrigin))]
     if (urls.length > basePathsMax) throw server.error('has too many base paths; set custom_base_path')
   }
   return urls.map((url) => withEmptyOrigin(url).replace(/^\/\//, ''))
-}
-
-/**
- * Without an `enum`, any value is allowed. But a parameter in a path matches exactly one segment, and a variable
- * at the start stands for the origin. The default is listed too, since a literal segment takes precedence.
- */
-function valuesOf(
-  name: string,
-  variable: DocumentNode | undefined,
-  isFirst: boolean,
-  warnings: Set<string>,
-): string[] {
-  if (!variable) return [anyValue]
-  const { enum: allowed, default: initial } = variable.value
-  if (allowed != null) return [allowed].flat().map(String)
-  const value = String(initial ?? '')
-  if (!value.includes('/')) return isFirst ? [value] : [value, anyValue]
-  if (!/^\/\/\/?$/.test(withEmptyOrigin(value)))
-    warnings.add(`the server variable ${name} accepts only its default; list other paths in custom_base_path`)
-  return [value]
 }
 
 /** Removes the scheme, and the host up to its next variable, so that URLs with one path become equal. */

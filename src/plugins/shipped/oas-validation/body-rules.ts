@@ -45,18 +45,18 @@ export async function compileBodyRules(
   })
   return {
     isRequired: variants.length > 0 && body?.flag('required') === true && canBeRequired,
-    contentOf: (type) =>
-      rangesOf(type)
-        .values()
-        .map((range) => closestOf(byEssence.get(range) ?? [], type))
-        .find(Boolean),
+    contentOf(type) {
+      const groups = rangesOf(type).map((range) => byEssence.get(range) ?? [])
+      if (groups.some((group) => isAmbiguous(group, type))) return undefined
+      return groups.map((group) => closestOf(group, type)).find(Boolean)
+    },
     typeRule: variants.length > 0 ? `must be ${names.join(' or ')}` : undefined,
   }
 }
 
 /**
  * An uploaded file can be JSON, but its schema describes bytes.
- * @param isRange  true for a key such as `application/*`. With a JSON type, `contentMediaType` describes a JSON string.
+ * @param isRange  false for a JSON type, with which `contentMediaType` describes a JSON string
  */
 function isFile({ value, document, pointer }: DocumentNode, isRange: boolean): boolean {
   const schemas = new Set<Json | undefined>([value.schema])
@@ -74,20 +74,25 @@ function nameOf({ essence, parameters }: MediaType): string {
   return [essence, ...parameters.map((pair) => pair.join('='))].join('; ')
 }
 
+/** Services differ in which copy of a repeated parameter they read. */
+function isAmbiguous(variants: readonly Variant[], { parameters: sent }: MediaType): boolean {
+  const isRepeated = ([name]: readonly string[]) => sent.filter(([other]) => other === name).length > 1
+  return variants.length > 1 && variants.some(({ parameters }) => parameters.some(isRepeated))
+}
+
 /**
  * Parameters matter only if several variants have the same essence. The variant that shares most of them with
  * the request applies, provided that it has no other value for one. Equally close variants are alternatives.
  */
 function closestOf(variants: readonly Variant[], type: MediaType): Pick<Variant, 'validate'> | undefined {
   if (variants.length <= 1) return variants[0]
-  const sent = Map.groupBy(type.parameters, ([name]) => name)
-  const names = variants.flatMap(({ parameters }) => parameters.map(([name]) => name))
-  // Services differ in which copy of a repeated parameter they read, so each variant must pass.
-  if (names.some((name) => Number(sent.get(name)?.length) > 1)) return { validate: allOf(variants) }
-  const ranks = variants.map((variant) => rankOf(variant, (name) => sent.get(name)?.[0]?.[1]))
+  const sent = new Map(type.parameters)
+  const ranks = variants.map((variant) => rankOf(variant, (name) => sent.get(name)))
   const best = Math.max(0, ...ranks)
   const closest = variants.filter((_, index) => ranks[index] === best)
-  return closest.length > 0 ? { validate: anyOf(closest) } : undefined
+  return closest.length > 0
+    ? { validate: anyOf(closest.flatMap(({ validate }) => validate ?? [])) }
+    : undefined
 }
 
 /** Returns -1 for a contradiction, and 0 if the request lacks a parameter. The charset only breaks ties. */
@@ -100,17 +105,7 @@ function rankOf({ parameters }: Variant, sentValue: (name: string) => string | u
   return 3 * others.length + (!charset ? 2 : isShared(charset) ? 3 : 1)
 }
 
-function allOf(variants: readonly Variant[]): Validate {
-  return (value, steps) =>
-    variants
-      .values()
-      .map(({ validate }) => validate?.(value, steps))
-      .find(Boolean)
-}
-
-function anyOf([first, ...others]: readonly Variant[]): Validate | undefined {
-  const validate = first?.validate
-  if (others.length === 0 || !validate) return validate
-  const rest = anyOf(others)
-  return rest && ((value, steps) => validate(value, steps) && rest(value, steps))
+function anyOf([first, ...others]: readonly Validate[]): Validate | undefined {
+  const rest = others.length > 0 && anyOf(others)
+  return first && rest ? (value, steps) => first(value, steps) && rest(value, steps) : first
 }

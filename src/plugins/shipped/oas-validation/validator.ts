@@ -1,6 +1,6 @@
 // Checks requests against the operations of an OpenAPI document.
 import { yieldToEventLoop } from '../../../base/event-loop.ts'
-import { decodeParameter } from '../../../base/http/query.ts'
+import { parseQuery } from '../../../base/http/query.ts'
 import { encodePath, normalizePath } from '../../../base/http/request-path.ts'
 import type { Json } from '../../../base/json.ts'
 import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
@@ -36,7 +36,8 @@ export async function findRepeatedServicePath(config: OasConfig, servicePaths: r
   const { templates } = await inspect(config)
   return servicePaths.find((path) => {
     const prefix = path.replace(/\/?$/, '/')
-    return prefix !== '/' && templates.some((template) => `${template}/`.startsWith(prefix))
+    const below = templates.filter((template) => `${template}/`.startsWith(prefix))
+    return prefix !== '/' && below.length > templates.length / 2
   })
 }
 
@@ -125,12 +126,11 @@ async function checkMatch(
   validation: Validation,
 ): Promise<Violation | undefined> {
   let violation: Violation | undefined
-  // The first operation and the usual split are checked last, so that their violation is reported.
-  for (const entry of match.entries.toReversed())
-    for (const values of match.otherValues ? [match.otherValues, match.values] : [match.values]) {
-      violation = await checkOperation(entry, values, validation)
-      if (!violation) return undefined
-    }
+  // The first operation is checked last, so that its violation is reported.
+  for (const entry of match.entries.toReversed()) {
+    violation = await checkOperation(entry, match, validation)
+    if (!violation) break
+  }
   return violation
 }
 
@@ -142,26 +142,26 @@ function pathOf({ path, matchedPath, service }: TypedRequest, config: OasConfig)
   return normalizePath((isWithin ? path.slice(base.length) : path) || '/')
 }
 
-/** Returns the method that a CORS preflight asks for. WordPress takes the method of any request from `_method`. */
+/** Returns the method that a CORS preflight asks for. WordPress obeys `_method` even in a preflight. */
 function announcedMethod({ method, query, incoming: { headers } }: TypedRequest): string | undefined {
   if (method !== 'OPTIONS' || !headers.has('origin')) return undefined
-  if (/(?:^|[&;]) *[_.]method/i.test(decodeParameter(query ?? ''))) return undefined
+  if (Object.keys(parseQuery(query)).some((name) => /^ *[_.]method(?:[[\0]|$)/.test(name))) return undefined
   const [first, second] = headers.all('access-control-request-method')
   return second === undefined ? first : undefined
 }
 
 async function checkOperation(
   { value: operation, names }: PathEntry<Operation>,
-  pathValues: readonly string[],
+  { values, otherValues }: PathMatch<Operation>,
   validation: Validation,
 ): Promise<Violation | undefined> {
   validation.setOperation(operation.name)
   const { parameters, definitions, declared, body } = await operation.checks()
-  const source = new ParameterValues(
-    validation.request,
-    definitions,
-    (name) => pathValues[names.indexOf(name)],
-  )
+  const sourceWith = (pathValues: readonly string[]) =>
+    new ParameterValues(validation.request, definitions, (name) => pathValues[names.indexOf(name)])
+  const fitsPath = (candidate: ParameterValues) =>
+    parameters.every((parameter) => parameter.location !== 'path' || !parameter.check(candidate, validation))
+  const source = (otherValues && [values, otherValues].map(sourceWith).find(fitsPath)) ?? sourceWith(values)
   for (const parameter of parameters) {
     const violation = parameter.check(source, validation)
     if (violation) return violation

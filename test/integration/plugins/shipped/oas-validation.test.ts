@@ -127,6 +127,7 @@ describe('oas-validation', () => {
         root: { default: 'https://a.test/sell/v1' },
         id: { default: 'demo' },
         zone: many('z'),
+        ...Object.fromEntries([...'abcdef'].map((name) => [name, { default: 'x' }])),
         env: many('e'),
       }
       const paths = { '/items/{id}': { get: { parameters: [inPath('id', integer)] } } }
@@ -137,6 +138,7 @@ describe('oas-validation', () => {
         '{root}': '/sell/v1',
         'https://a.test/{id}/v1': '/7/v1',
         './bot{id}': '/bot12:ab',
+        '/{a}/{b}/{c}/{d}/{e}/{f}': '/1/2/3/4/5/6',
       }
       for (const [url, base] of Object.entries(matching)) {
         const { config } = await use(documentOf(paths, { servers: [{ url, variables }] }), {
@@ -559,10 +561,12 @@ describe('oas-validation', () => {
       for (const sent of ['', ';Version="1"', ';charset=utf-8;version=1'])
         expect(await postAs(sent), sent).equal('valid')
       expect(await postAs(';version=2')).equal('400 body must have the property "first"')
-      expect(await postAs(';version=1;version=2')).equal('400 body must have the property "first"')
+      expect(await postAs(';version=2;version=1')).match(/^400 Content-Type must/)
       expect(await postAs(';version=3')).equal(
         '400 Content-Type must be application/json; version=1 or application/json; version=2',
       )
+      await useVariants({ ';version=1': 'first', ';version=2': undefined })
+      expect(await postAs('')).match(/^400 body must have/)
       await useVariants({ '': 'first', ';charset=utf-8;version=2': 'name' })
       expect(await postAs(';version=2')).equal('valid')
       const content = { 'application/json;version=1': {}, 'application/json;version=2': {}, '*/*': {} }
@@ -672,7 +676,8 @@ describe('oas-validation', () => {
       const options = (headers: string[], path = '/', request: RawRequest = {}) =>
         send(path, headers, { method: 'OPTIONS', ...request })
       const headers = asking('POST')
-      expect(await options(headers)).equal('valid')
+      for (const path of ['/', '/?_methods=a&q=%26_method'])
+        expect(await options(headers, path)).equal('valid')
       for (const path of ['/other', '/?a=1&%5Fmethod=POST'])
         expect(await options(headers, path)).equal(noOperation)
       expect(await options(headers, '/', { body: '{}' })).equal(noOperation)

@@ -51,7 +51,7 @@ function contains(node: SchemaNode, compile: Compile): Check | undefined {
     }
     const [highest, lowest] = unchecked.pass ? [possible, certain] : [certain, possible]
     if (highest < min) return tooFew
-    return lowest > max ? tooMany : undefined
+    return Math.max(lowest, min) > max ? tooMany : undefined
   }
 }
 

@@ -1,5 +1,6 @@
 // OpenAPI's discriminator: https://spec.openapis.org/oas/v3.1.1#discriminator-object
-import { isObject, type Json, memberAt } from '../../../../base/json.ts'
+import { isObject, type Json, type JsonObject, memberAt } from '../../../../base/json.ts'
+import { memoize } from '../../../../base/memoize.ts'
 import { UnsupportedSchema } from './errors.ts'
 import type { SchemaNode } from './schema-node.ts'
 import { allowedTypes, typeBits } from './value-types.ts'
@@ -9,12 +10,14 @@ export type UnionKeyword = 'anyOf' | 'oneOf'
 export interface Discriminator {
   readonly property: string
   /**
-   * For each value of the property, the indexes of the branches that it selects. Usually there is one. Without
-   * any, the union is a plain one.
+   * For each value of the property, the indexes of the branches that it selects. Usually there is one.
+   * Without any, the union is a plain one.
    */
   readonly branches: ReadonlyMap<string, readonly number[]>
   /** The values that stand for one of their branches, although the document does not say which. */
   readonly ambiguous: ReadonlySet<string>
+  /** A value in here but not in `branches` stands for a subclass that the union leaves out. */
+  readonly mapping: JsonObject
   /**
    * True if other values are invalid. That is unknown if a branch is inline, or if the discriminator is
    * inherited: springdoc writes no mapping for the names that Jackson gives to subclasses.
@@ -48,32 +51,38 @@ export function readDiscriminator(union: SchemaNode, keyword: UnionKeyword): Dis
   const owner = declaredProperty(union) === undefined ? commonParent(union, branches) : union
   if (!owner) return undefined
   const property = declaredProperty(owner) as string
+  const written = memberAt(owner.source, ['discriminator', 'mapping'])
+  const mapping = isObject(written) ? written : {}
+  const { selected, ambiguous, unmapped } = select(branches, property, byMapping(mapping, union, branches))
+
+  // A subclass that is not a branch may still be part of a nested union.
+  const hasNestedUnion = branches.some(({ parts }) => parts.some((part) => part !== owner && isUnion(part)))
+  if (owner !== union && !hasNestedUnion)
+    for (const [tag, { length }] of selected) if (length === 0) selected.delete(tag)
+  const selectable = new Set([...selected.values()].flat())
+  const isMappingBroken = selected.values().some(({ length }) => length === 0)
+  if (ambiguous.size > 0 || isMappingBroken || selectable.size < branches.length) reportUnused(union)
+  if (selectable.size === 0) return undefined
+  return {
+    property,
+    branches: new Map([...selected].map(([tag, all]) => [tag, all.map(({ index }) => index)])),
+    ambiguous,
+    mapping,
+    isComplete: owner === union && branches.every(({ target }) => target),
+    unmapped: new Map([...byFoldedName([...unmapped])].map(([name, { index }]) => [name, index])),
+  }
+}
+
+/** A mapping takes precedence over the values that the branches declare, and those over their names. */
+function select(branches: readonly Branch[], property: string, mapped: Selection) {
   const tags = new Map(branches.map((branch) => [branch, declaredTags(branch, property)]))
-  const mapped = byMapping(owner, union, branches)
-  // Later entries win.
   const declared: Selection = new Map([...byDeclaredValue(tags), ...mapped])
   const byName = branches.flatMap((branch) => (branch.name ? [[branch.name, [branch]] as const] : []))
   const selected: Selection = new Map([...byName, ...declared])
   const unmapped = new Set(branches).difference(new Set(declared.values().flatMap(onlyBranch)))
   const isOpen = (branch: Branch) => unmapped.has(branch) && Number(tags.get(branch)?.size) > 1
-  const ambiguous = [...declared].filter(
-    ([tag, all]) => !mapped.has(tag) && all.length > 1 && all.some(isOpen),
-  )
-  const selectable = new Set([...selected.values()].flat())
-  const isMappingBroken = owner === union && mapped.values().some(({ length }) => length === 0)
-  if (ambiguous.length > 0 || isMappingBroken || selectable.size < branches.length) reportUnused(union)
-  if (selectable.size === 0) return undefined
-  return {
-    property,
-    branches: new Map(selected.entries().map(([tag, all]) => [tag, all.map(({ index }) => index)])),
-    ambiguous: new Set(ambiguous.map(([tag]) => tag)),
-    isComplete: owner === union && branches.every(({ target }) => target),
-    unmapped: new Map(
-      byFoldedName([...unmapped])
-        .entries()
-        .map(([name, { index }]) => [name, index]),
-    ),
-  }
+  const shared = [...declared].filter(([tag, all]) => !mapped.has(tag) && all.length > 1 && all.some(isOpen))
+  return { selected, unmapped, ambiguous: new Set(shared.map(([tag]) => tag)) }
 }
 
 /** Warns of a discriminator that has no union, unless subclasses inherit it. */
@@ -96,15 +105,28 @@ export function foldName(name: string): string {
 }
 
 function isLoneParent(node: SchemaNode): boolean {
-  return declaredProperty(node) !== undefined && !node.keywords.oneOf && !node.keywords.anyOf
+  return declaredProperty(node) !== undefined && !isUnion(node)
+}
+
+function isUnion({ keywords }: SchemaNode): boolean {
+  return (keywords.oneOf ?? keywords.anyOf) !== undefined
 }
 
 function reportUnused({ document, pointer }: SchemaNode): void {
   document.uncheckedParts.add(`discriminator of ${pointer}`)
 }
 
+/** Like `included('allOf')`, but reads each parent only once, however many branches and unions share it. */
+function partsOf(schema: SchemaNode): SchemaNode[] {
+  const parts = new Set([schema])
+  for (const part of parts) for (const inner of directParts(part)) parts.add(inner)
+  return [...parts]
+}
+
+const directParts = memoize((node: SchemaNode) => [node.target() ?? node, ...node.children('allOf')])
+
 function objectBranch(schema: SchemaNode, index: number): Branch[] {
-  const parts = schema.included('allOf')
+  const parts = partsOf(schema)
   if (parts.some(({ keywords }) => (allowedTypes(keywords) & typeBits.object) === 0)) return []
   const target = schema.target()
   return [{ index, target, name: target?.pointer.replace(/.*\//s, ''), parts }]
@@ -119,9 +141,7 @@ function commonParent(union: SchemaNode, branches: readonly Branch[]): SchemaNod
   if (branches.length === 1 && first?.target && isLoneParent(first.target)) reportUnused(first.target)
   if (branches.length < 2) return undefined
   const parents = branches.map(({ parts }) => parts.filter((part) => declaredProperty(part) !== undefined))
-  const common = parents[0]?.find(({ source }) =>
-    parents.every((all) => all.some((one) => one.source === source)),
-  )
+  const common = parents[0]?.find((parent) => parents.every((all) => all.includes(parent)))
   if (!common && parents.filter((all) => all.some(isLoneParent)).length > 1) reportUnused(union)
   return common
 }
@@ -138,57 +158,68 @@ function byFoldedName(branches: readonly Branch[]): Map<string, Branch> {
  * allows each value in every branch, so the names decide.
  */
 function byDeclaredValue(tags: ReadonlyMap<Branch, ReadonlySet<string>>): Selection {
-  const allowing = new Map<string, Branch[]>()
-  for (const [branch, all] of tags)
-    for (const tag of all) {
-      if (!allowing.has(tag)) allowing.set(tag, [])
-      allowing.get(tag)?.push(branch)
-    }
-  const folded = byFoldedName([...tags.keys()])
-  for (const [tag, all] of allowing) {
-    const named = all.find(({ name }) => name === tag) ?? folded.get(foldName(tag))
-    if (named && all.includes(named))
-      allowing.set(
-        tag,
-        all.filter((branch) => branch === named || tags.get(branch)?.size === 1),
-      )
+  const branches = [...tags.keys()]
+  const folded = byFoldedName(branches)
+  const byName = new Map(branches.map((branch) => [branch.name, branch]))
+  const [single = [], multiple = []] = [true, false].map((isSingle) =>
+    branches.filter((branch) => (tags.get(branch)?.size === 1) === isSingle),
+  )
+  const byOnlyTag = Map.groupBy(single, (branch) => [...(tags.get(branch) ?? [])][0])
+  const selection: Selection = new Map()
+  for (const tag of new Set([...new Set(tags.values())].flatMap((all) => [...all]))) {
+    const allows = (branch: Branch) => tags.get(branch)?.has(tag)
+    const named = [byName.get(tag), folded.get(foldName(tag))].find((branch) => branch && allows(branch))
+    selection.set(tag, [
+      ...new Set([...(byOnlyTag.get(tag) ?? []), ...(named ? [named] : multiple.filter(allows))]),
+    ])
   }
-  return allowing
+  return selection
 }
 
 function declaredTags({ parts }: Branch, property: string): ReadonlySet<string> {
-  const [first = new Set<string>(), ...others] = parts
-    .flatMap((part) => part.child('properties', property)?.included('allOf') ?? [])
-    .filter(({ keywords }) => keywords.enum || keywords.const !== undefined)
-    .map(({ keywords }) => new Set((keywords.enum ?? [keywords.const]).flatMap((one) => tagOf(one) ?? [])))
+  const [first = new Set<string>(), ...others] = parts.flatMap((part) => {
+    const known = tagsByProperty(part)
+    if (!known.has(property)) known.set(property, ownTags(part, property))
+    return known.get(property) ?? []
+  })
   return others.reduce((common, tags) => common.intersection(tags), first)
 }
 
-/** A target that is not a branch selects the nearest one that it inherits from, or those that include it. */
-function byMapping(owner: SchemaNode, union: SchemaNode, branches: readonly Branch[]): Selection {
-  const mapping = memberAt(owner.source, ['discriminator', 'mapping'])
-  const byTarget = new Map<Json | undefined, Branch>()
-  for (const branch of branches) byTarget.set(branch.target?.pointer, branch).set(branch.name, branch)
-  const branchesOf = (to: Json): readonly Branch[] => {
-    const named = byTarget.get(to)
-    if (named) return [named]
-    const parts = typeof to === 'string' ? partsAt(union, to) : []
-    const [target] = parts
-    const [parent] = parts.flatMap(({ pointer }) => byTarget.get(pointer) ?? [])
-    if (!parent) return target ? branches.filter((branch) => branch.parts.includes(target)) : []
-    if (parent.target !== target) union.document.uncheckedParts.add(`subclass ${target?.pointer}`)
-    return [parent]
-  }
-  return new Map(Object.entries(isObject(mapping) ? mapping : {}).map(([tag, to]) => [tag, branchesOf(to)]))
+const tagsByProperty = memoize((_part: SchemaNode) => new Map<string, Set<string>[]>())
+
+function ownTags(part: SchemaNode, property: string): Set<string>[] {
+  return (part.child('properties', property)?.included('allOf') ?? [])
+    .filter(({ keywords }) => keywords.enum || keywords.const !== undefined)
+    .map(({ keywords }) => new Set((keywords.enum ?? [keywords.const]).flatMap((one) => tagOf(one) ?? [])))
 }
 
-/** No request is checked against a target that is not a branch, so it may be remote or broken. */
-function partsAt({ document, pointer }: SchemaNode, nameOrRef: string): SchemaNode[] {
-  const ref = nameOrRef.startsWith('#') ? nameOrRef : `#/components/schemas/${nameOrRef}`
-  try {
-    return document.resolve(ref, pointer).included('allOf')
-  } catch (error) {
-    if (error instanceof UnsupportedSchema) return []
-    throw error
+/** A target that is not a branch selects the nearest one that it inherits from, or those that include it. */
+function byMapping(mapping: JsonObject, union: SchemaNode, branches: readonly Branch[]): Selection {
+  const byTarget = new Map<Json | undefined, Branch>()
+  for (const branch of branches) byTarget.set(branch.target?.pointer, branch).set(branch.name, branch)
+  const byPart = Map.groupBy(
+    branches.flatMap((branch) => branch.parts.map((part) => ({ part, branch }))),
+    ({ part }) => part,
+  )
+  const relatives = memoize((target: SchemaNode) => {
+    const [parent] = partsOf(target).flatMap(({ pointer }) => byTarget.get(pointer) ?? [])
+    if (!parent) return byPart.get(target)?.map(({ branch }) => branch) ?? []
+    if (parent.target !== target) union.document.uncheckedParts.add(`subclass ${target.pointer}`)
+    return [parent]
+  })
+  const branchesOf = (to: Json): readonly Branch[] => {
+    const named = byTarget.get(to)
+    if (named || typeof to !== 'string') return named ? [named] : []
+    try {
+      return relatives(
+        union.document.resolve(to.startsWith('#') ? to : `#/components/schemas/${to}`, union.pointer),
+      )
+    } catch (error) {
+      // No request is checked against a target that is not a branch, so it may be remote or broken.
+      if (!(error instanceof UnsupportedSchema)) throw error
+      reportUnused(union)
+      return branches
+    }
   }
+  return new Map(Object.entries(mapping).map(([tag, to]) => [tag, branchesOf(to)]))
 }

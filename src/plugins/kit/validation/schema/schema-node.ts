@@ -56,6 +56,8 @@ export class SchemaDocument {
 
   /** Returns the same node for all references to one location. */
   resolve(ref: string, from: string): SchemaNode {
+    const known = this.#targets.get(ref)
+    if (known && !ref.includes('%')) return known
     const local = this.#withoutRootId(ref)
     const keys = referenceKeys(local, from)
     const pointer = childPointer('#', ...keys)

@@ -1,6 +1,14 @@
 // `anyOf` and `oneOf`.
 import { isObject, type Json } from '../../../../base/json.ts'
-import { attempt, type Check, nestedViolation, quote, type SchemaViolation, violation } from './check.ts'
+import {
+  attempt,
+  type Check,
+  type Evaluated,
+  nestedViolation,
+  quote,
+  type SchemaViolation,
+  violation,
+} from './check.ts'
 import {
   type Discriminator,
   declaredProperty,
@@ -54,23 +62,32 @@ function anyBranch(keyword: UnionKeyword, branches: readonly Check[]): Check {
 function oneBranch(branches: readonly Check[], unchecked: UncheckedKeywords): Check {
   return (value, steps, evaluated) => {
     const misses: SchemaViolation[] = []
-    const unconfirmed: Check[] = []
-    let certain = 0
+    let matches: { branch: Check; isCertain: boolean; local: Evaluated | undefined }[] = []
     for (const branch of branches) {
-      const { uses, pass } = unchecked
-      const found = unchecked.assuming(true, branch, value, steps, pass ? evaluated : undefined)
+      const { uses } = unchecked
+      const local: Evaluated | undefined = evaluated && new Set()
+      const found = unchecked.assuming(true, branch, value, steps, local)
       if (found) {
         steps.spend(1 + found.location.length / 64)
         misses.push(found)
-      } else if (unchecked.uses !== uses || (evaluated && !pass)) unconfirmed.push(branch)
-      else if (++certain > 1) return severalMatches
+        continue
+      }
+      const isCertain = unchecked.uses === uses
+      if (isCertain && matches.findLast((other) => other.isCertain)) return severalMatches
+      matches.push({ branch, isCertain, local })
     }
-    const matches = certain + unconfirmed.length
-    if (matches === 0) return likelyCause(misses) ?? noMatch.oneOf
-    if (!unchecked.pass) return matches > 1 ? unproven : unconfirmed[0]?.(value, steps, evaluated)
-    if (matches === 1) return undefined
-    for (const branch of unconfirmed)
-      if (!unchecked.assuming(false, branch, value, steps) && ++certain > 1) return severalMatches
+    const [first, second] = matches
+    if (!first) return likelyCause(misses) ?? noMatch.oneOf
+    if (!unchecked.pass && second) return unproven
+    if (!unchecked.pass && !first.isCertain) return first.branch(value, steps, evaluated)
+    if (second) {
+      const certain = matches.filter(
+        (one) => one.isCertain || !unchecked.assuming(false, one.branch, value, steps),
+      )
+      if (certain.length > 1) return severalMatches
+      if (certain.length > 0) matches = certain
+    }
+    if (evaluated) for (const { local = [] } of matches) for (const key of local) evaluated.add(key)
     return undefined
   }
 }
@@ -96,7 +113,7 @@ function selectBranch(
   discriminator: Discriminator,
   union: (among: readonly Check[]) => Check,
 ): Check {
-  const { property, ambiguous, isComplete, unmapped } = discriminator
+  const { property, ambiguous, isComplete, mapping, unmapped } = discriminator
   const missing = violation('discriminator', `must have the property ${quote(property)}`)
   const unknown = nestedViolation(
     childPointer('', property),
@@ -107,27 +124,31 @@ function selectBranch(
   const selected = new Map<string | undefined, Check>()
   for (const [tag, indexes] of discriminator.branches) {
     const candidates = indexes.map((index) => branches[index] as Check)
-    const check = ambiguous.has(tag) ? anyBranch(keyword, candidates) : union(candidates)
-    selected.set(tag, candidates.length > 0 ? check : tryAll)
+    if (candidates.length === 0) selected.set(tag, tryAll)
+    else selected.set(tag, ambiguous.has(tag) ? anyBranch(keyword, candidates) : union(candidates))
   }
-  /** `card` suggests `CardPayment`, but may stand for another branch, so it only excuses a second match. */
-  const byResemblance = (tag: string) => {
-    const resembles = (name: string) => name.includes(tag) || tag.endsWith(name)
-    const isSimilar = tag.length >= similarCharsMin && unmapped.keys().some(resembles)
-    return branches[unmapped.get(tag) ?? -1] ?? (isSimilar ? tryAny : tryAll)
-  }
+  const names = [...unmapped.keys()]
+  const comparisonSteps = names.length / 4 + names.join('').length / 16
   return (value, steps, evaluated) => {
     if (!isObject(value)) return tryAll(value, steps, evaluated)
     const isPresent = Object.hasOwn(value, property)
     const tag = isPresent ? tagOf(value[property]) : undefined
-    steps.spend(1 + (tag?.length ?? 0) / 256)
+    steps.spend(1 / 4 + (tag?.length ?? 0) / 256)
     const check = selected.get(tag)
     if (check) return check(value, steps, evaluated)
     const unselected = isPresent ? unknown : missing
-    if (isComplete) return unselected
-    steps.spend((1 + (tag?.length ?? 0) / 8) * (1 + unmapped.size / 4))
-    const found = byResemblance(foldName(tag ?? ''))(value, steps, evaluated)
-    return found === severalMatches ? unselected : found
+    if (isComplete || (tag !== undefined && Object.hasOwn(mapping, tag))) return unselected
+    steps.spend((tag?.length ?? 0) / 8)
+    const folded = foldName(tag ?? '')
+    const named = branches[unmapped.get(folded) ?? -1]
+    const found = (named ?? tryAll)(value, steps, evaluated)
+    if (named || found !== severalMatches) return found
+    // `card` suggests `CardPayment`, but may stand for another branch, so it only excuses a second match.
+    steps.spend(comparisonSteps)
+    const resembles = (name: string) => name.includes(folded) || folded.endsWith(name)
+    return folded.length >= similarCharsMin && names.some(resembles)
+      ? tryAny(value, steps, evaluated)
+      : unselected
   }
 }
 

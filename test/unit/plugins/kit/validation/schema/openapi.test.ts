@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../../../src/base/json.ts'
-import { compile, compileBody, component, inspectBody, nest, violationOf } from './compiling.ts'
+import { compile, compileBody, component, inspectBody, nest, times, violationOf } from './compiling.ts'
 
 describe('readOnly', () => {
   const id = { type: 'integer', readOnly: true }
@@ -191,6 +191,13 @@ describe('a discriminator for subclasses that add only optional properties', () 
       expect(found?.rule).to.equal('must be one of the allowed values')
   })
 
+  it('spends few steps on a value that names none of many branches', () => {
+    const many = Object.fromEntries(times(100, (i) => [`Breed${i}`, subclasses.Cat]))
+    const Body = { items: { anyOf: Object.keys(many).map(component) } }
+    const { validate } = inspectBody({ ...inherited({}), ...many, Body })
+    expect(validate(times(20_000, () => ({ type: 'some_other_name' })))).to.equal(undefined)
+  })
+
   it('admits no subclass that the union leaves out', () => {
     const enums = inspectBody({ ...subclasses, ...inherited({ enum: ['CAT', 'DOG', 'BIRD'] }) })
     expect([enums.validate({ type: 'BIRD' })?.keyword, enums.parts]).to.eql(['oneOf', []])
@@ -201,7 +208,15 @@ describe('a discriminator for subclasses that add only optional properties', () 
       Wild,
       ...inherited({}, { ...discriminator, mapping } as never),
     })
-    expect([mapped.validate({ type: 'wildcat' })?.keyword, mapped.parts]).to.eql(['oneOf', []])
+    expect([mapped.validate({ type: 'wildcat', lives: 99 })?.keyword, mapped.parts]).to.eql([
+      'discriminator',
+      [],
+    ])
+    const remote = inspectBody({ ...subclasses, ...inherited({}, mappedTo('cat.yaml')) })
+    expect([remote.validate({ type: 'c', lives: 99 }), remote.parts]).to.eql([
+      undefined,
+      ['discriminator of Body'],
+    ])
   })
 
   it('tries each branch that declares the value itself', () => {

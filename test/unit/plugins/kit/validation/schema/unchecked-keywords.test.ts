@@ -29,6 +29,17 @@ describe('a keyword that is not checked', () => {
       valid: ['https://a', 'YQ=='],
       invalid: [1],
     },
+    'unevaluatedProperties beside a certain match': {
+      schema: {
+        oneOf: [
+          { required: ['a'], properties: { a: {} } },
+          { required: ['b'], properties: { b: email } },
+        ],
+        unevaluatedProperties: false,
+      },
+      valid: [{ a: 1 }, { b: 'x' }],
+      invalid: [{ a: 1, b: 'x' }],
+    },
     'two certain matches beside it': {
       schema: { oneOf: [email, short, { minLength: 2 }] },
       valid: ['a', 'abc'],
