@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { stringify } from 'yaml'
 import type { Json, JsonObject } from '../../../../src/base/json.ts'
-import { compile } from '../../../../src/plugins/shipped/oas-validation/validator.ts'
+import { compile, findRepeatedServicePath } from '../../../../src/plugins/shipped/oas-validation/validator.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { jsonType, validationResultOf } from '../../../support/plugins/validator-trial.ts'
 import { route } from '../../../support/proxy/models.ts'
@@ -153,6 +153,13 @@ describe('oas-validation', () => {
           url,
         ).equal(base === '/sell/v1')
       }
+    })
+
+    it("suggests include_service_path only if most paths begin with the service's path", async () => {
+      const { config } = await use(
+        documentOf({ '/api': { get: {} }, '/api/a': { get: {} }, '/users/a': { get: {} } }),
+      )
+      expect(await findRepeatedServicePath(config as never, ['/', '/ap', '/users', '/api/'])).equal('/api/')
     })
 
     it('gives a variable one value, and never turns the origin into a path segment', async () => {
