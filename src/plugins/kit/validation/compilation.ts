@@ -38,7 +38,7 @@ function describeList(title: string, items: readonly string[], listedMax: number
 }
 
 /**
- * Compiled schemas stay in memory, and a dense document needs 25 times its size. So compiling stops before
+ * Compiled schemas stay in memory, and a dense document needs 16 times its size. So compiling stops before
  * the node runs out of memory, and the request gets 503.
  * @throws {ParseRejected}
  */
