@@ -75,8 +75,7 @@ describe('the Helm chart under a kubelet', function () {
     before(() => startAfresh(chart))
 
     it("become ready with the manual's commands, and serve through their Services", async () => {
-      await shell(manual('helm install'))
-      await cluster.readyPods('troop', 2)
+      await install()
       await serves(await proxyUrl('troop'))
       const adminIp = await cluster.clusterIp('troop-admin')
       await cluster.until(async () => (await statusOf(admin(adminIp, '/services/orders'))) === 200)
@@ -174,8 +173,7 @@ describe('the Helm chart under a kubelet', function () {
     before(() => startAfresh(cluster.releasedChart))
 
     it('are upgraded with the same values, without a failed request or a member left behind', async () => {
-      await shell(manual('helm install'))
-      const old = await cluster.readyPods('troop', 2)
+      const old = await install()
       expect(await versions()).to.deep.equal([lastRelease.version, lastRelease.version])
       await serves(await proxyUrl('troop'))
       await useChart(chart)
@@ -213,6 +211,17 @@ describe('the Helm chart under a kubelet', function () {
   function writeValues(file: string, values: Manifest): Promise<void> {
     const settings = { ...values.settings, workers: 1 }
     return writeFile(join(sandbox.dir, file), JSON.stringify({ ...smallPods, ...values, settings }))
+  }
+
+  /** `kubectl rollout status` runs last, since it fails after ten minutes on the host's clock. */
+  async function install(): Promise<Manifest[]> {
+    const [helm = '', ...others] = manual('helm install').split('\n')
+    await shell(helm)
+    const pods = await cluster.readyPods('troop', 2)
+    const status = 'kubectl get deployment troop --output jsonpath={.status.conditions[*].reason}'
+    await cluster.until(async () => (await shell(status)).includes('NewReplicaSetAvailable'))
+    await shell(others.join('\n'))
+    return pods
   }
 
   /** Helm waits for the Job on the host's clock. */
