@@ -24,9 +24,11 @@ const shellPattern = /\$\{[A-Za-z_]\w*\}|\$[A-Za-z_]\w*/
 const firstMarkerCodePoint = 0x10_0000
 const markerPattern = /[\u{100000}-\u{10fffd}]\ue000*/gu
 
-/** The keywords of JSON Schema that look like variables. */
+/** A keyword of JSON Schema that looks like a variable, as a key or in a pointer. */
 const schemaKeyword =
-  /^\$(?:ref|id|schema|defs|comment|anchor|vocabulary|(?:dynamic|recursive)(?:Ref|Anchor))$/
+  /^\$(?:ref|id|schema|defs|comment|anchor|vocabulary|(?:dynamic|recursive)(?:Ref|Anchor))(?:["']? ?:|\/)/
+/** Text that starts like this is meant for decK, even if it is malformed. */
+const envCallStart = /^\$\{\{-?\s*env\s/
 
 export interface FillOptions {
   /** True for an embedded document, whose own text may look like placeholders. */
@@ -77,14 +79,13 @@ export class Placeholders {
     const text = marked.replace(markerPattern, (mark, offset: number) => {
       const placeholder = this.#found[(mark.codePointAt(0) as number) - firstMarkerCodePoint]
       if (placeholder === undefined) return mark
-      const isInDocument = options.isDocument && mark !== marked
-      if (isInDocument && this.#isDocumentText(placeholder, options)) return placeholder
+      const following = marked.slice(offset + mark.length)
+      const isInDocument = options.isDocument && mark !== marked.trim()
+      if (isInDocument && this.#isDocumentText(placeholder, following, options)) return placeholder
       isFilled = true
       const name = nameIn(placeholder)
       if (name !== undefined) return this.#valueOf(name, options) ?? placeholder
-      const rest = placeholder.endsWith('}}')
-        ? ''
-        : (/^[ -|]*\}\}/.exec(marked.slice(offset + mark.length))?.[0] ?? '')
+      const rest = placeholder.endsWith('}}') ? '' : (/^[ -|]*\}\}/.exec(following)?.[0] ?? '')
       // biome-ignore lint/suspicious/noTemplateCurlyInString: this is decK's syntax
       options.onError(`${placeholder}${rest} is not a valid placeholder`, 'write ${{ env "DECK_NAME" }}')
       return placeholder
@@ -93,9 +94,11 @@ export class Placeholders {
     return { text, isFilled }
   }
 
-  #isDocumentText(placeholder: string, { onWarning }: FillOptions): boolean {
+  #isDocumentText(placeholder: string, following: string, { onWarning }: FillOptions): boolean {
     const name = nameIn(placeholder)
-    if (name === undefined || schemaKeyword.test(placeholder)) return true
+    const start = placeholder + following.slice(0, 20)
+    if (name === undefined) return !envCallStart.test(start)
+    if (schemaKeyword.test(start)) return true
     if (deckPattern.test(placeholder) || this.#read(name) !== undefined) return false
     if (name === name.toUpperCase())
       onWarning(`${placeholder} stays in the document, because ${name} is not set`)

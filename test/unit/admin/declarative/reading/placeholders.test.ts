@@ -47,6 +47,7 @@ describe('placeholders in an embedded document', () => {
   it('fills a valid placeholder, as the whole document or among its text', () => {
     for (const [written, api_spec] of [
       ['${{ env "DECK_X" }}', 'filled'],
+      ['branch $ref', 'branch main'],
       ['"${{ a }} ${{ ${{ env \\"DECK_X\\" }}"', '${{ a }} ${{ filled'],
       ['|-\n  $ref: ${{ env "DECK_X" | indent 2 }} $X ${X}', '$ref: filled filled filled'],
     ])
@@ -76,6 +77,8 @@ describe('placeholders in an embedded document', () => {
       ['key: "a ${{ evn \\"DECK_X\\" }}"', '${{ evn "DECK_X" }} is not a valid placeholder'],
       ['key: a $unset', 'the environment variable unset is not set'],
       ['api_spec: ${{ env DECK_X }}', '${{ env DECK_X }} is not a valid placeholder'],
+      ['api_spec: a ${{ env DECK_X }}', '${{ env DECK_X }} is not a valid placeholder'],
+      ['schema: |\n  $unset\n', 'the environment variable unset is not set'],
       ['schema: $unset', 'the environment variable unset is not set'],
     ] as const)
       expect(read(text, true).issues).to.deep.equal([issue])
