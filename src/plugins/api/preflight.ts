@@ -2,6 +2,7 @@
 //
 // Invariant: a request that has skipped a check leaves the gateway only as `OPTIONS`, and only to a receiver
 // that can see that method. Any other starts over, and then skips nothing.
+import { parseQuery } from '../../base/http/query.ts'
 import { Refusal } from './plugin.ts'
 import { type Attempt, isCustomCode, type NotedRequest, type ShippedPlugin, traitsKey } from './shipped.ts'
 import type { AccessStep } from './substitute.ts'
@@ -42,9 +43,17 @@ export function confirmPreflight(
 /** Frameworks such as WordPress take the method from these headers. No browser sends one with a preflight. */
 const methodOverrides = ['x-http-method-override', 'x-http-method', 'x-method-override']
 
+/** WordPress obeys `_method` even in a preflight. PHP reads a few other spellings as that name. */
+export function hasMethodParameter(query: string | undefined): boolean {
+  return Object.keys(parseQuery(query)).some((name) => /^ *[_.]method(?:[[\0]|$)/.test(name))
+}
+
 function isPlainOptions(request: NotedRequest): boolean {
   const { incoming, method, headers } = request
   if (incoming.method !== 'OPTIONS' || method !== 'OPTIONS') return false
+  // A browser repeats the query of its request, but no plugin may add this parameter.
+  if (hasMethodParameter(request.query) && !hasMethodParameter(incoming.target.replace(/^[^?]*\??/, '')))
+    return false
   // Some gRPC servers, such as grpc-js, ignore the method of a call.
   if (headers.all('content-type').some((type) => /application\/grpc/i.test(type))) return false
   return !Object.keys(headers.toObject()).some((name) => methodOverrides.includes(name.replaceAll('_', '-')))

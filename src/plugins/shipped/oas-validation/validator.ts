@@ -1,11 +1,11 @@
 // Checks requests against the operations of an OpenAPI document.
 import { yieldToEventLoop } from '../../../base/event-loop.ts'
-import { parseQuery } from '../../../base/http/query.ts'
 import { encodePath, normalizePath } from '../../../base/http/request-path.ts'
 import type { Json } from '../../../base/json.ts'
 import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import type { CompileResult } from '../../../model/entities/plugins.ts'
 import type { AccessTools } from '../../api/plugin.ts'
+import { hasMethodParameter } from '../../api/preflight.ts'
 import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
 import { checkMemoryToCompile, compileField } from '../../kit/validation/compilation.ts'
 import { ParameterValues } from '../../kit/validation/parameter-values.ts'
@@ -142,10 +142,9 @@ function pathOf({ path, matchedPath, service }: TypedRequest, config: OasConfig)
   return normalizePath((isWithin ? path.slice(base.length) : path) || '/')
 }
 
-/** Returns the method that a CORS preflight asks for. WordPress obeys `_method` even in a preflight. */
+/** Returns the method that a CORS preflight asks for. */
 function announcedMethod({ method, query, incoming: { headers } }: TypedRequest): string | undefined {
-  if (method !== 'OPTIONS' || !headers.has('origin')) return undefined
-  if (Object.keys(parseQuery(query)).some((name) => /^ *[_.]method(?:[[\0]|$)/.test(name))) return undefined
+  if (method !== 'OPTIONS' || !headers.has('origin') || hasMethodParameter(query)) return undefined
   const [first, second] = headers.all('access-control-request-method')
   return second === undefined ? first : undefined
 }

@@ -55,9 +55,9 @@ export function readDiscriminator(union: SchemaNode, keyword: UnionKeyword): Dis
   const mapping = isObject(written) ? written : {}
   const { selected, ambiguous, unmapped } = select(branches, property, byMapping(mapping, union, branches))
 
-  // A subclass that is not a branch may still be part of a nested union.
+  // A subclass that is not a branch may still be part of a nested union, or stand for an unmapped branch.
   const hasNestedUnion = branches.some(({ parts }) => parts.some((part) => part !== owner && isUnion(part)))
-  if (owner !== union && !hasNestedUnion)
+  if (owner !== union && !hasNestedUnion && unmapped.size === 0)
     for (const [tag, { length }] of selected) if (length === 0) selected.delete(tag)
   const selectable = new Set([...selected.values()].flat())
   const isMappingBroken = selected.values().some(({ length }) => length === 0)
@@ -76,7 +76,9 @@ export function readDiscriminator(union: SchemaNode, keyword: UnionKeyword): Dis
 /** A mapping takes precedence over the values that the branches declare, and those over their names. */
 function select(branches: readonly Branch[], property: string, mapped: Selection) {
   const tags = new Map(branches.map((branch) => [branch, declaredTags(branch, property)]))
-  const declared: Selection = new Map([...byDeclaredValue(tags), ...mapped])
+  const declared = byDeclaredValue(tags)
+  for (const [tag, all] of mapped)
+    if (all.length > 0 || declared.get(tag)?.length !== 1) declared.set(tag, all)
   const byName = branches.flatMap((branch) => (branch.name ? [[branch.name, [branch]] as const] : []))
   const selected: Selection = new Map([...byName, ...declared])
   const unmapped = new Set(branches).difference(new Set(declared.values().flatMap(onlyBranch)))
@@ -161,17 +163,18 @@ function byDeclaredValue(tags: ReadonlyMap<Branch, ReadonlySet<string>>): Select
   const branches = [...tags.keys()]
   const folded = byFoldedName(branches)
   const byName = new Map(branches.map((branch) => [branch.name, branch]))
-  const [single = [], multiple = []] = [true, false].map((isSingle) =>
-    branches.filter((branch) => (tags.get(branch)?.size === 1) === isSingle),
-  )
-  const byOnlyTag = Map.groupBy(single, (branch) => [...(tags.get(branch) ?? [])][0])
+  const keys = new Map([...new Set(tags.values())].map((all) => [all, JSON.stringify([...all].sort())]))
   const selection: Selection = new Map()
-  for (const tag of new Set([...new Set(tags.values())].flatMap((all) => [...all]))) {
-    const allows = (branch: Branch) => tags.get(branch)?.has(tag)
-    const named = [byName.get(tag), folded.get(foldName(tag))].find((branch) => branch && allows(branch))
-    selection.set(tag, [
-      ...new Set([...(byOnlyTag.get(tag) ?? []), ...(named ? [named] : multiple.filter(allows))]),
-    ])
+  for (const group of Map.groupBy(tags, ([, all]) => keys.get(all)).values()) {
+    const members = group.map(([branch]) => branch)
+    const allowed = group[0]?.[1] ?? new Set<string>()
+    for (const tag of allowed) {
+      const named = [byName.get(tag), folded.get(foldName(tag))].find((one) => one && tags.get(one)?.has(tag))
+      const own = named && tags.get(named)
+      const isInherited = allowed.size > 1 && (own === allowed || own?.isSubsetOf(allowed))
+      const chosen = isInherited ? members.filter((branch) => branch === named) : members
+      selection.set(tag, [...(selection.get(tag) ?? []), ...chosen])
+    }
   }
   return selection
 }

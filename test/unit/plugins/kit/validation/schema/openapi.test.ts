@@ -201,7 +201,7 @@ describe('a discriminator for subclasses that add only optional properties', () 
   it('admits no subclass that the union leaves out', () => {
     const enums = inspectBody({ ...subclasses, ...inherited({ enum: ['CAT', 'DOG', 'BIRD'] }) })
     expect([enums.validate({ type: 'BIRD' })?.keyword, enums.parts]).to.eql(['oneOf', []])
-    const mapping = { wildcat: 'Wild' }
+    const mapping = { cat: 'Cat', dog: 'Dog', wildcat: 'Wild' }
     const Wild = { allOf: [component('Pet')] }
     const mapped = inspectBody({
       ...subclasses,
@@ -217,6 +217,29 @@ describe('a discriminator for subclasses that add only optional properties', () 
       undefined,
       ['discriminator of Body'],
     ])
+  })
+
+  it("accepts other subclasses than those in the parent's mapping, if the union lists them instead", () => {
+    for (const NewCat of [{ required: ['lives'] }, { properties: { type: { const: 'c' } } }]) {
+      const { validate } = inspectBody({
+        ...subclasses,
+        Pet: inherited({}, mappedTo('Cat')).Pet,
+        NewCat: { allOf: [component('Pet'), NewCat] },
+        NewDog: { allOf: [component('Pet'), { required: ['bark'] }] },
+        Body: { oneOf: [component('NewCat'), component('NewDog')] },
+      })
+      expect(violationOf(validate, { type: 'c', lives: 3 })).to.equal('valid')
+    }
+  })
+
+  it('lets a name narrow an inherited enum, but not one that a branch has itself', () => {
+    const card = (name: string) => ({ required: [name], properties: { type: { enum: ['card', name] } } })
+    const Body = { oneOf: [component('Card'), component('Saved')], discriminator }
+    const own = inspectBody({ Card: card('number'), Saved: card('token'), Body })
+    expect(violationOf(own.validate, { type: 'card', token: 1 })).to.equal('valid')
+    const Cat = { ...subclasses.Cat, properties: { type: { const: 'Cat' } } }
+    const { validate } = inspectBody({ ...subclasses, ...inherited({ enum: ['Cat', 'Dog'] }), Cat })
+    expect(violationOf(validate, { type: 'Cat', lives: 99 })).to.equal('/lives must be at most 9')
   })
 
   it('tries each branch that declares the value itself', () => {
