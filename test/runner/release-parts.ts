@@ -160,15 +160,18 @@ const parts: Readonly<Record<string, Part>> = {
     needs: ['grpc-go', 'grpc-java', 'grpcio', 'luajit', 'python'],
     files: ['clients/{java,python,luajit,grpc-clients,grpc-servers,grpcio}'],
   },
-  // FastAPI on uvicorn, which merges trailers into the headers.
+  // FastAPI, Django REST and Spring Boot behind the OpenAPI documents that they generate, and uvicorn, which
+  // merges trailers into the headers.
   frameworks: {
     sources: [
+      'src/plugins/{api/preflight.ts,kit/validation,shipped/oas-validation}',
       'src/proxy/http/{header-forwarding,headers,watched-headers}.ts',
       'src/proxy/outbound/{http2-request-head,request-body,request-head}.ts',
       'src/proxy/pipeline/request-trailers.ts',
+      'docs/guides/request-validation.md',
       'test/clients/programs/frameworks',
     ],
-    needs: ['frameworks'],
+    needs: ['chromium-headless-shell', 'frameworks', 'spring'],
     files: ['clients/frameworks/*'],
   },
   // Security plugins written with Kong's Go, Python and JavaScript PDKs, and their guide. `.ci/run` uses a

@@ -2,7 +2,6 @@
 // the commit of the node.
 import { once } from 'node:events'
 import http from 'node:http'
-import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { testDatabase } from '../../support/datastore/postgres.ts'
@@ -11,9 +10,9 @@ import { checkOutRelease } from '../../support/node/released-checkout.ts'
 import { signedToken } from '../../support/plugins/token.ts'
 import { requirePython } from '../../support/programs/python.ts'
 import { ServerProcess } from '../../support/programs/server-process.ts'
+import { programs } from './framework-service.ts'
 
 const { TEST_FRAMEWORKS_PYTHON, TEST_RELEASE } = process.env
-const programs = join(import.meta.dirname, '..', 'programs', 'frameworks')
 
 describe('a trailer for FastAPI', () => {
   const resources = new AsyncDisposableStack()
