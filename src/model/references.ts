@@ -1,4 +1,5 @@
 // The lookups of other rows that validation needs from the datastore.
+import type { ParseMemory } from '../base/parsing/parse-memory.ts'
 
 export interface References {
   /** The id of the row of `entity` whose unique `field` is `value`. */
@@ -11,5 +12,7 @@ export interface References {
    * Aborts a transaction by throwing, unless `prepare` has run for this key. The write is then retried after
    * `prepare`, which must make the slow check that follows this call quick.
    */
-  readonly requirePrepared?: ((key: string, prepare: () => Promise<unknown>) => void) | undefined
+  readonly requirePrepared?:
+    | ((key: string, prepare: (memory: ParseMemory) => Promise<unknown>) => void)
+    | undefined
 }

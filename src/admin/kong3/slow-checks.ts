@@ -2,14 +2,20 @@
 // block other writes and Postgres would terminate the idle transaction. A check cannot simply run first,
 // because a PATCH needs the stored row. So when an attempt reaches an unprepared check, it is rolled back,
 // the check runs, and the transaction is retried.
+import { needsScan, type ParseMemory } from '../../base/parsing/parse-memory.ts'
 
 class NotPrepared extends Error {}
 
 /** One instance serves one request. */
 export class SlowChecks {
   /** By key. Each function keeps its input alive, and with it the cached result. */
-  readonly #prepared = new Map<string, () => Promise<unknown>>()
+  readonly #prepared = new Map<string, unknown>()
+  readonly #memory: ParseMemory
   #pendingCheck: (() => Promise<unknown>) | undefined
+
+  constructor(memory: ParseMemory) {
+    this.#memory = memory
+  }
 
   /** Runs `transact` until all of its checks have been prepared. */
   async around<T>(transact: () => Promise<T>): Promise<T> {
@@ -23,10 +29,11 @@ export class SlowChecks {
   }
 
   /** See `References`. */
-  readonly require = (key: string, prepare: () => Promise<unknown>): void => {
+  readonly require = (key: string, prepare: (memory: ParseMemory) => Promise<unknown>): void => {
     if (this.#prepared.has(key)) return
     this.#prepared.set(key, prepare)
-    this.#pendingCheck = prepare
+    // The key contains the input. A small one needs little memory, and must stay writable on a full node.
+    this.#pendingCheck = () => prepare(needsScan(this.#memory, key) ? this.#memory : undefined)
     throw new NotPrepared()
   }
 }

@@ -1,4 +1,5 @@
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
+import type { ParseMemory } from '../../base/parsing/parse-memory.ts'
 import { Fault, RecordFaults } from '../fault.ts'
 import type { PluginTraits } from '../plugin-traits.ts'
 import type { References } from '../references.ts'
@@ -43,8 +44,11 @@ export interface PluginType extends Shape {
   readonly normalize?: (config: JsonObject) => JsonObject
   /** Checks the files on this machine that `config` refers to. */
   readonly checkFiles?: (config: JsonObject) => Promise<RecordFaults | undefined>
-  /** Compiles a valid `config` with the code that will run it, without blocking the thread. */
-  readonly compile?: (config: JsonObject) => Promise<CompileResult>
+  /**
+   * Compiles a valid `config` with the code that will run it, without blocking the thread.
+   * @throws {ParseRejected} if `memory` runs out
+   */
+  readonly compile?: (config: JsonObject, memory?: ParseMemory) => Promise<CompileResult>
 }
 
 /** The errors and warnings of a compilation, each for a field of `config`. */
@@ -68,7 +72,9 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
   const compile = async ({ name, enabled, config }: Row, references?: References) => {
     const type = byName.get(name)
     if (enabled === false || !isObject(config) || !type?.compile) return []
-    references?.requirePrepared?.(JSON.stringify([name, config]), async () => type.compile?.(config))
+    references?.requirePrepared?.(JSON.stringify([name, config]), async (memory) =>
+      type.compile?.(config, memory),
+    )
     return type.compile(config)
   }
   return {

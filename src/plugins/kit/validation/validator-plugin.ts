@@ -25,7 +25,7 @@ export const skipUnsupportedPatterns = described(
 /** The exports of the module that a validator loads at its first use. */
 export interface ValidatorModule<Config> {
   /** For a write: finds the errors in everything that a request can reach, in short steps. */
-  compile(config: Config): Promise<CompileResult>
+  compile(config: Config, memory?: ParseMemory): Promise<CompileResult>
   /** Compiles all schemas before a shadow run, instead of at each operation's first request. */
   prepare(config: Config, memory: ParseMemory): Promise<unknown>
   access(request: TypedRequest, config: Config, tools: AccessTools, host: NodeHost): Promise<undefined>
@@ -38,7 +38,8 @@ export function validatorParts<Schema extends Shape>(
 ) {
   type Config = ConfigOfSchema<Schema>
   const load = once(importModule)
-  const compile = async (config: JsonObject) => (await load()).compile(config as Config)
+  const compile = async (config: JsonObject, memory?: ParseMemory) =>
+    (await load()).compile(config as Config, memory)
   return {
     foresees: true,
     metrics: [invalidRequests],

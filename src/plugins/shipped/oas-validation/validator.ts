@@ -27,8 +27,8 @@ const noOperation: Violation = {
   rule: 'must match an operation',
 }
 
-export async function compile(config: OasConfig): Promise<CompileResult> {
-  return (await inspect(config)).result
+export async function compile(config: OasConfig, memory?: ParseMemory): Promise<CompileResult> {
+  return (await inspect(config, memory)).result
 }
 
 export async function findRepeatedServicePath(config: OasConfig, servicePaths: readonly string[]) {
@@ -56,12 +56,12 @@ export function access(request: TypedRequest, config: OasConfig, tools: AccessTo
 }
 
 /** Keeps only what a write reports, since the main thread serves no requests. */
-function inspect(config: OasConfig) {
+function inspect(config: OasConfig, memory?: ParseMemory) {
   return results.get(
     config,
     () => inputsOf(config),
     async () => {
-      const api = loadApi(config, undefined)
+      const api = loadApi(config, memory)
       const result = await compileAll(api)
       const operations = result.some(({ isError }) => isError) ? [] : (await api).operations
       return { result, templates: operations.map(({ template }) => template) }

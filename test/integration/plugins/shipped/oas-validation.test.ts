@@ -834,6 +834,17 @@ describe('oas-validation', () => {
       for (const body of ['{"price":"1234"}', '{"id":"x"}']) expect(await post(body), body).match(/^400/)
     })
 
+    it('stops compiling for a write if memory runs out, and starts over later', async () => {
+      // The result for a document that was already written would be cached.
+      const config = {
+        ...(await route.complete('oas-validation', configOf(payments))),
+        api_spec: `${json} `,
+      } as never
+      const full = { reservableBytes: 2 ** 30, reserve: () => undefined }
+      expect(await compile(config, full).catch(String)).contain('more than is free now')
+      expect(await compile(config)).deep.equal([])
+    })
+
     it('returns 503 for a stored document that it cannot run, except in notify-only mode', async () => {
       const complete = await route.complete('oas-validation', configOf(payments))
       for (const onlyNotifies of [false, true]) {
