@@ -31,7 +31,7 @@ const schemaKeyword =
 const envCallStart = /^\$\{\{-?\s*env\s/
 
 export interface FillOptions {
-  /** True for an embedded document, whose own text may look like placeholders. */
+  /** True for an embedded document, such as `api_spec`, whose text may look like placeholders. */
   readonly isDocument: boolean
   /** Called for a malformed placeholder or an unset variable. The placeholder then stays in the text. */
   readonly onError: (reason: string, hint?: string) => void

@@ -130,7 +130,7 @@ export class Operation {
 
   #compileBody(): Promise<BodyRules> {
     const body = this.#nodes[1].child('requestBody')
-    // 3.0 tells clients to ignore the body of a DELETE too, but authors who require one mean it.
+    // OpenAPI 3.0 ignores `requestBody` for DELETE too, but authors who require one there mean it.
     const isIgnored = this.#context.dialect === 'openapi30' && ['GET', 'HEAD'].includes(this.method)
     return compileBodyRules(body && this.#resolve(body, 'content'), !isIgnored, {
       compileSchema: (content) => this.#compileSchema(content),

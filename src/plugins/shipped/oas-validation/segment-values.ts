@@ -2,7 +2,7 @@
 // more than one way.
 
 /**
- * Returns the start and the end of each value, none of which is empty.
+ * Returns the start and end offsets of each path parameter. No parameter is empty.
  * @param texts  the literal text around the parameters, such as `['', '.', '']`
  */
 export type Split = (texts: readonly string[], segment: string) => (readonly [number, number])[] | undefined

@@ -1,4 +1,4 @@
-// Keywords for arrays, apart from those in basic-check.ts.
+// JSON Schema keywords for arrays: `prefixItems`, `contains` and `unevaluatedItems`.
 import { type Check, type Evaluated, nestedViolation, violation } from './check.ts'
 import type { Compile, SchemaNode } from './schema-node.ts'
 

@@ -16,7 +16,7 @@ export interface Discriminator {
   readonly branches: ReadonlyMap<string, readonly number[]>
   /** The values that stand for one of their branches, although the document does not say which. */
   readonly ambiguous: ReadonlySet<string>
-  /** A value in here but not in `branches` stands for a subclass that the union leaves out. */
+  /** A key of `mapping` that is not in `branches` stands for a subclass that the union leaves out. */
   readonly mapping: JsonObject
   /**
    * True if other values are invalid. That is unknown if a branch is inline, or if the discriminator is

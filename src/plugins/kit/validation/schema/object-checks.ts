@@ -1,4 +1,4 @@
-// Keywords for objects, apart from those in basic-check.ts.
+// JSON Schema keywords for objects, such as `additionalProperties` and `propertyNames`.
 import { isObject, type Json, type JsonObject } from '../../../../base/json.ts'
 import { type Check, nestedViolation, quote, violation } from './check.ts'
 import { ifPresent } from './combined-checks.ts'

@@ -26,7 +26,7 @@ export interface CompilerOptions extends SchemaOptions {
   readonly onPause?: () => void
 }
 
-/** What the compiled schemas do not check, with locations in the document. */
+/** The discriminators, dialects and patterns that are not checked, with their JSON pointers. */
 export interface Unchecked {
   readonly parts: Iterable<string>
   readonly patterns: Iterable<string>

@@ -8,7 +8,7 @@ import type { StepBudget } from './step-budget.ts'
 /** `unknown` means that the value matches unless an unchecked keyword fails. */
 export type Outcome = 'matches' | 'unknown' | 'fails'
 
-/** It never leaves the compiler's checks, because the outermost one assumes that these keywords pass. */
+/** Clients never see this violation, because the outermost check assumes that unchecked keywords pass. */
 export const unproven = violation('unchecked', 'must be valid')
 
 /** One instance serves a document, since its checks run synchronously. */
