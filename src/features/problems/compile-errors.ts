@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto'
 import { systemClock } from '../../base/clock.ts'
 import type { JsonObject } from '../../base/json.ts'
+import { needsScan, type ParseMemory } from '../../base/parsing/parse-memory.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { completeConfig } from '../../proxy/pipeline/stored-config.ts'
 
@@ -12,19 +13,27 @@ export class CompileErrors {
    * still queued.
    */
   readonly #reasons = new Map<string, string | undefined>()
+  readonly #memory: ParseMemory
   #queue: Promise<unknown> = Promise.resolve()
+
+  /** @param memory  if it runs out, the next check of the row compiles again */
+  constructor(memory?: ParseMemory) {
+    this.#memory = memory
+  }
 
   /** @param onFound  called if this call returns nothing, but a later one will return an error */
   find(plugin: ShippedPlugin, stored: JsonObject, onFound: () => void): string | undefined {
     const compile = plugin.schema?.compile
     if (!compile) return undefined
-    const digest = hash('sha256', plugin.name + JSON.stringify(stored), 'base64')
+    const text = plugin.name + JSON.stringify(stored)
+    const digest = hash('sha256', text, 'base64')
     if (this.#reasons.has(digest)) return this.#reasons.get(digest)
+    const memory = needsScan(this.#memory, text) ? this.#memory : undefined
     this.#reasons.set(digest, undefined)
     this.#queue = this.#queue
       // This timer lets a stopped node exit, however long the queue is.
       .then(() => new Promise<void>((resolve) => systemClock.after(0, resolve)))
-      .then(() => compile(completeConfig(plugin, stored)))
+      .then(() => compile(completeConfig(plugin, stored), memory))
       .then((findings) => {
         const error = findings.find(({ isError }) => isError)
         if (!error) return

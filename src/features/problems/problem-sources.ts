@@ -2,6 +2,7 @@
 // and schema.
 
 import { describeError } from '../../base/errors.ts'
+import type { ParseMemory } from '../../base/parsing/parse-memory.ts'
 import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
 import { isServerEntry } from '../../plugins/api/plugin-server.ts'
 import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
@@ -19,7 +20,9 @@ export interface NodeSetup {
   readonly pairs: Readonly<Record<CertificateOwner, KeyPair | undefined>>
 }
 
-export function problemSources({ config, plugins, pluginFailures, pairs }: NodeSetup): ProblemSources {
+export function problemSources(setup: NodeSetup, memory?: ParseMemory): ProblemSources {
+  const { config, plugins, pluginFailures, pairs } = setup
+  const checks = rowChecks(plugins, memory)
   // The node renews the certificate that it has generated itself, so only configured ones are checked.
   const expiryFindings = (owner: CertificateOwner): Finding[] =>
     settingOf(`${owner}_cert`, config) === undefined ? [] : validityFindings(null, pairs[owner]?.certificate)
@@ -29,7 +32,7 @@ export function problemSources({ config, plugins, pluginFailures, pairs }: NodeS
     reason: describeError(error),
   })
   return {
-    checks: servesTraffic(config) ? rowChecks(plugins) : withoutVaults(rowChecks(plugins)),
+    checks: servesTraffic(config) ? checks : withoutVaults(checks),
     settings: {
       ssl_cert_path: expiryFindings('ssl'),
       admin_api_ssl_cert_path: expiryFindings('admin_api_ssl'),

@@ -7,7 +7,6 @@ import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { FeatureNode } from '../../node/steps/feature.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
-import type { NodeSetup } from '../../node/steps/node-setup.ts'
 import { checkLogin, compareNodes, readStatus } from '../../node/steps/node-status.ts'
 import { hasOnlyRoutes } from '../../node/steps/readiness.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
@@ -53,7 +52,7 @@ export const problems = defineFeature(createProblems, [
 ])
 
 function createProblems(node: FeatureNode) {
-  const { options, setup, lifecycle, agent, datastore } = node
+  const { options, lifecycle, agent, datastore } = node
   const { clock, logger } = node.services
   const expected = createExpected(node)
   const idlePlugins = new IdlePlugins({
@@ -108,10 +107,10 @@ function createProblems(node: FeatureNode) {
       await waitAtMost(
         clock,
         firstScanMs,
-        lifecycle.resources.use('problems', monitor).start(sourcesOf(setup)),
+        lifecycle.resources.use('problems', monitor).start(sourcesOf(node)),
       )
     },
-    reload: () => void monitor.reload(sourcesOf(setup)),
+    reload: () => void monitor.reload(sourcesOf(node)),
     onVaultFilesChanged: () => monitor.scanAgain(),
   }
 }
@@ -151,11 +150,8 @@ function problemsOfNode(node: FeatureNode): RowProblem[] {
   ]
 }
 
-function sourcesOf({ config, plugins, pluginFailures, proxy, adminPair }: NodeSetup): ProblemSources {
-  return problemSources({
-    config,
-    plugins,
-    pluginFailures,
-    pairs: { ssl: proxy.pair, admin_api_ssl: adminPair },
-  })
+function sourcesOf({ setup, memory }: FeatureNode): ProblemSources {
+  const { config, plugins, pluginFailures, proxy, adminPair } = setup
+  const pairs = { ssl: proxy.pair, admin_api_ssl: adminPair }
+  return problemSources({ config, plugins, pluginFailures, pairs }, memory)
 }

@@ -3,6 +3,7 @@
 
 import type { Json, Row } from '../../base/json.ts'
 import { tlsRejectionReason, type Validity, validityOf } from '../../base/net/certificate.ts'
+import type { ParseMemory } from '../../base/parsing/parse-memory.ts'
 import { isPlaceholder, placeholderStarts } from '../../base/placeholder.ts'
 import { isSealed } from '../../base/sealed-row.ts'
 import { pairKey, pathInVault } from '../../base/vault-files.ts'
@@ -52,12 +53,16 @@ export interface RowCheck {
   find(row: Row, vaults: Vaults, streamRoutes: readonly Row[], onLateFinding?: () => void): readonly Finding[]
 }
 
-/** @param plugins  the plugins for Kong 0.8 APIs, including custom ones */
-export function rowChecks(plugins: readonly Plugin[]): readonly RowCheck[] {
+/**
+ * @param plugins  the plugins for Kong 0.8 APIs, including custom ones
+ * @param memory  the budget for slow checks
+ */
+export function rowChecks(plugins: readonly Plugin[], memory?: ParseMemory): readonly RowCheck[] {
+  const compileErrors = new CompileErrors(memory)
   return [
     { table: gatewayTables.routes, entity: 'routes', find: checkRoute },
-    pluginCheck(gatewayTables.plugins, 'plugins', routePlugins(plugins)),
-    pluginCheck(apiPlugin, 'api_plugins', plugins, ['ssl']),
+    pluginCheck(gatewayTables.plugins, 'plugins', routePlugins(plugins), compileErrors),
+    pluginCheck(apiPlugin, 'api_plugins', plugins, compileErrors, ['ssl']),
     ...entitiesOf(plugins).flatMap(credentialChecks),
     { table: gatewayTables.certificates, entity: 'certificates', find: checkCertificate },
     { table: gatewayTables.vaults, entity: 'vaults', find: checkVault },
@@ -92,13 +97,13 @@ function pluginCheck(
   table: Table,
   entity: string,
   plugins: readonly ShippedPlugin[],
+  compileErrors: CompileErrors,
   withCertificates: readonly string[] = [],
 ): RowCheck {
   const byName = new Map(plugins.map((plugin) => [plugin.name, plugin]))
   const unchecked = plugins.filter(
     ({ name, checkStored, schema }) => !checkStored && !schema?.compile && !withCertificates.includes(name),
   )
-  const compileErrors = new CompileErrors()
   return {
     table,
     entity,
