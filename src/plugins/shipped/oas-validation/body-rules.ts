@@ -105,7 +105,8 @@ function rankOf({ parameters }: Variant, sentValue: (name: string) => string | u
   return 3 * others.length + (!charset ? 2 : isShared(charset) ? 3 : 1)
 }
 
-function anyOf([first, ...others]: readonly Validate[]): Validate | undefined {
-  const rest = others.length > 0 && anyOf(others)
+function anyOf(validators: readonly Validate[]): Validate | undefined {
+  const first = validators.at(0)
+  const rest = validators.length > 1 && anyOf(validators.slice(1))
   return first && rest ? (value, steps) => first(value, steps) && rest(value, steps) : first
 }

@@ -140,7 +140,8 @@ function selectBranch(
     if (isComplete || (tag !== undefined && Object.hasOwn(mapping, tag))) return unselected
     steps.spend((tag?.length ?? 0) / 8)
     const folded = foldName(tag ?? '')
-    const named = branches[unmapped.get(folded) ?? -1]
+    const index = unmapped.get(folded)
+    const named = index === undefined ? undefined : branches[index]
     const found = (named ?? tryAll)(value, steps, evaluated)
     if (named || found !== severalMatches) return found
     // `card` suggests `CardPayment`, but may stand for another branch, so it only excuses a second match.
