@@ -25,6 +25,7 @@ jobs:
           - run --shard 3/3
           - release image chart
           - release machine
+          - release kubelet
           - release browser identity guides
           - release languages frameworks plugin-servers functions ai tracing monitoring storage node-24.9 node-26
           - release upgrades postgres keys
