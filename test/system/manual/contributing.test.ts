@@ -11,7 +11,8 @@ const pageOf = (name: string) => readFileSync(join(root, `docs/internals/${name}
 describe('the pages for contributors', () => {
   it('have recipes that compile at the paths in their first lines', async () => {
     using folder = mkdtempDisposableSync(join(tmpdir(), 'troop-recipes-'))
-    const recipes = [...pageOf('contributing').matchAll(/```ts\n(?:\/\/ (\S+)\n)?(.*?)```/gs)]
+    // An indented block is a fragment in a list of steps.
+    const recipes = [...pageOf('contributing').matchAll(/^```ts\n(?:\/\/ (\S+)\n)?(.*?)```/gms)]
     expect(recipes).to.have.length.above(1)
     for (const [, path = '', code = ''] of recipes) {
       const home = relative(folder.path, join(root, dirname(path)))
