@@ -1,6 +1,9 @@
-// Measures the cost of a request that rate-limiting counts in Postgres or in Redis.
+// Measures the cost of a request that rate-limiting counts in Postgres or in Redis, and what an
+// old snapshot adds to it.
+import pg from 'pg'
 import { Pool } from 'undici'
 import { systemClock } from '../../src/base/clock.ts'
+import type { TestDatabase } from '../support/datastore/postgres.ts'
 import { inMs, markdownTable, median } from '../support/measure.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
 import { applyToAll } from '../support/node/remote-planes.ts'
@@ -10,18 +13,19 @@ import { root } from '../support/sources.ts'
 import { usageOf } from '../support/usage.ts'
 import type { BenchOptions } from './bench.ts'
 
-const full = { requests: 2000, rounds: 5 }
-const toySize = { requests: 32, rounds: 1 }
+const full = { requests: 2000, rounds: 5, snapshotRounds: 16 }
+const toySize = { requests: 32, rounds: 1, snapshotRounds: 2 }
 const policies = ['cluster', 'redis']
 
 interface Target {
   readonly pid: number
   readonly pool: Pool
+  readonly database: TestDatabase
 }
 
 export async function bench({ toy, against = [] }: BenchOptions): Promise<string> {
   await using releases = new AsyncDisposableStack()
-  const { requests, rounds } = toy ? toySize : full
+  const { requests, rounds, snapshotRounds } = toy ? toySize : full
   const args = (port: number) => ['--port', `${port}`, '--save', '', '--bind', '127.0.0.1']
   const redis = await ServerProcess.start(findProgram('redis-server') ?? 'redis-server', args)
   releases.defer(() => redis.stop())
@@ -43,7 +47,40 @@ export async function bench({ toy, against = [] }: BenchOptions): Promise<string
       )
       rows.push([policy, `${clients}`, ...cells])
     }
-  return markdownTable(rows)
+  const snapshotRows = [['With an old snapshot', 'This checkout', ...against]]
+  const costs: number[][] = []
+  for (const target of targets) costs.push(await measureWithSnapshot(target, requests, snapshotRounds))
+  for (const round of [0, snapshotRounds - 1])
+    snapshotRows.push([`after ${round * requests} requests`, ...costs.map((all) => `${all[round]} µs`)])
+  return `${markdownTable(rows)}\n\n${markdownTable(snapshotRows)}`
+}
+
+/** Returns the CPU time of Postgres per request in each round. */
+async function measureWithSnapshot(target: Target, requests: number, rounds: number): Promise<number[]> {
+  const { database } = target
+  const reader = new pg.Client({ ...database })
+  await reader.connect()
+  await using _ = { [Symbol.asyncDispose]: () => reader.end() }
+  await reader.query('begin isolation level repeatable read; select 1')
+  const cpuMsByBackend = async () => {
+    const backends = await database.query(
+      'select pid from pg_stat_activity where datname = current_database()',
+    )
+    const cpuMsOf = (pid: number) =>
+      usageOf(pid).then(
+        ({ cpuMs }) => cpuMs,
+        () => 0,
+      )
+    return new Map(await Promise.all(backends.map(async ({ pid }) => [pid, await cpuMsOf(pid)] as const)))
+  }
+  const costs: number[] = []
+  for (let round = 0; round < rounds; round++) {
+    const before = await cpuMsByBackend()
+    await measure(target, 'cluster', 1, requests)
+    const spentMs = [...(await cpuMsByBackend())].map(([pid, ms]) => Math.max(0, ms - (before.get(pid) ?? 0)))
+    costs.push(Math.round((1000 * spentMs.reduce((sum, ms) => sum + ms, 0)) / requests))
+  }
+  return costs
 }
 
 async function startNode(releases: AsyncDisposableStack, checkout: string, port: number): Promise<Target> {
@@ -55,7 +92,8 @@ async function startNode(releases: AsyncDisposableStack, checkout: string, port:
     return { name: policy, paths: [`/${policy}`], plugins: [{ name: 'rate-limiting', config }] }
   })
   await applyToAll(node, { services: [{ name: 'shop', url: group.upstream.url, routes }] })
-  return { pid: node.pid, pool: releases.adopt(new Pool(node.proxy), (made) => made.destroy()) }
+  const pool = releases.adopt(new Pool(node.proxy), (made) => made.destroy())
+  return { pid: node.pid, pool, database: group.database }
 }
 
 /** Returns the median response time, and the node's CPU time per request. */

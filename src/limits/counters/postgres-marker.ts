@@ -7,12 +7,16 @@ import type { Tables } from '../../datastore/postgres/tables.ts'
 import {
   type CountRequest,
   correctionSeconds,
+  markerUpdatesMax,
   type NodeMarker,
   serialSeconds,
 } from '../../plugins/kit/limits/batch.ts'
 
 /** Reading the epoch also deletes expired markers, so it is repeated after this many statements. */
 const statementsPerRead = 100_000
+
+/** How long a replaced row stays. Control planes on 0.9.0 take a missing row for a loss. */
+const retiredSeconds = 7200
 
 export class PostgresMarker {
   readonly #id = systemRandom.hex(8)
@@ -25,9 +29,8 @@ export class PostgresMarker {
     return this.#written % statementsPerRead === 0 ? undefined : this.#epoch
   }
 
-  /** A marker never decreases, so each epoch has its own. */
   get current(): NodeMarker {
-    return { name: `node ${this.#id} ${this.#epoch}`, epoch: this.#epoch ?? 0, number: this.#written }
+    return { name: this.#rowOf(this.#written), epoch: this.#epoch ?? 0, number: this.#written }
   }
 
   async readEpoch(db: Kysely<Tables>): Promise<number> {
@@ -40,29 +43,59 @@ export class PostgresMarker {
   /** Checks the markers that data planes got from other control planes. A lost marker begins a new epoch. */
   async checkOthers(db: Kysely<Tables>, requests: readonly CountRequest[]): Promise<void> {
     for (const { marker } of requests)
-      if (marker?.number && marker.name !== this.current.name) await epochAfter(db, marker)
+      if (marker?.number && !marker.name.startsWith(this.#prefix))
+        await epochAfter(db, { ...marker, name: await latestRowOf(db, marker.name) })
   }
 
   /** Returns an expression that is true if the markers were as expected. Call `confirm` after that. */
   advance(requests: readonly CountRequest[]): RawBuilder<boolean> {
-    const written = this.#written
-    const nodeMarker = { name: this.current.name, lowest: written, next: written + 1 }
     const serials = requests.flatMap(({ serial }) => serial ?? [])
     const senders = [...Map.groupBy(serials, ({ sender }) => sender)].map(([sender, same]) => {
       const numbers = same.map(({ number }) => number)
       const range = { lowest: 0, highest: Math.min(...numbers) - 1, next: Math.max(...numbers) }
       return { name: senderMarkerOf(sender), ...range, seconds: serialSeconds }
     })
-    const markers = [
-      { ...nodeMarker, highest: Number.MAX_SAFE_INTEGER, seconds: correctionSeconds },
-      ...senders,
-    ]
+    const own = this.#nextRows().map((row) => ({ ...row, highest: Number.MAX_SAFE_INTEGER }))
+    const markers = [...own, ...senders]
     return sql`advance_markers(${this.#epoch}, ${JSON.stringify(markers)}::jsonb)`
   }
 
   confirm(): void {
     this.#written++
   }
+
+  /**
+   * The last statement of a row also writes the next row. The old one expires only once that statement is
+   * confirmed, and late enough for most data planes that have its name to get a newer one.
+   */
+  #nextRows() {
+    const written = this.#written
+    const [previous, current, next] = [-1, 0, 1].map((step) => this.#rowOf(written + step))
+    const rows = [{ name: current, lowest: written, next: written + 1, seconds: correctionSeconds }]
+    if (next !== current) rows.push({ name: next, lowest: 0, next: written + 1, seconds: correctionSeconds })
+    if (previous !== current && written > 0)
+      rows.push({ name: previous, lowest: 0, next: 0, seconds: retiredSeconds })
+    return rows
+  }
+
+  #rowOf(number: number): string {
+    return `${this.#prefix} ${Math.floor(number / markerUpdatesMax)}`
+  }
+
+  /** A marker never decreases, so each epoch has its own rows. */
+  get #prefix(): string {
+    return `node ${this.#id} ${this.#epoch}`
+  }
+}
+
+/** Returns the newest row of the marker that `row` belongs to, since `row` itself may have expired. */
+async function latestRowOf(db: Kysely<Tables>, row: string): Promise<string> {
+  const prefix = row.split(' ', 3).join(' ')
+  const { rows } = await sql<{ name: string }>`
+    select name from counter_markers where starts_with(name, ${prefix}) order by number desc limit 1`.execute(
+    db,
+  )
+  return rows[0]?.name ?? row
 }
 
 /** Returns the epoch, which is a new one if `marker` shows a loss. */

@@ -17,7 +17,12 @@ import { PostgresMarker } from '../../../src/limits/counters/postgres-marker.ts'
 import { entitiesOf } from '../../../src/node/host/plugins.ts'
 import { type AgentClient, createAgentClient } from '../../../src/node/workers/agent-client.ts'
 import type { Tally } from '../../../src/plugins/api/host.ts'
-import type { CountFailure, CountRequest, CountResult } from '../../../src/plugins/kit/limits/batch.ts'
+import {
+  type CountFailure,
+  type CountRequest,
+  type CountResult,
+  markerUpdatesMax,
+} from '../../../src/plugins/kit/limits/batch.ts'
 import { ClusterCounters } from '../../../src/plugins/kit/limits/cluster-counters.ts'
 import { windowCounterOf } from '../../../src/plugins/kit/limits/window-batch.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
@@ -164,6 +169,31 @@ describe('cluster counters on Postgres', () => {
       await test.query("update counter_markers set number = 1 where name like 'node %'")
       controlPlane = postgresCounters(database)
       expect(await epochOf(dataPlane)).not.equal(first)
+    })
+
+    it('stays the same when markers move to new rows, and still changes after a loss @slow', async () => {
+      const [busy, other] = [postgresCounters(database), postgresCounters(database)]
+      const dataPlane = () => {
+        let controlPlane = busy
+        const call = async (_: string, [requests]: [never[]]) =>
+          (await controlPlane(requests.map(decodeRequest))).map(encodeResult)
+        const count = remoteCounters({ call } as never)
+        const failOver = () => {
+          controlPlane = other
+          return epochOf(count)
+        }
+        return { count, failOver }
+      }
+      const [idle, idleToo] = [dataPlane(), dataPlane()]
+      const first = await epochOf(idle.count)
+      const worker = workerOf(new CounterQueue({ countAll: busy, isUnreachable: () => false, clock }))
+      for (let i = 0; i < markerUpdatesMax + 5; i++) await worker.take(countRequestFor({ year: 1e6 }))
+      expect(await test.query("select from counter_markers where name like 'sender %'")).length(2)
+      const retire = "delete from counter_markers where name like 'node %' and expires_at < now() + '1 day'"
+      expect(await test.query(`${retire} returning name`)).length(1)
+      expect([await epochOf(idleToo.count), await idle.failOver()]).deep.equal([first, first])
+      await test.query("update counter_markers set number = number - 1 where name like 'node % 1'")
+      expect(await idleToo.failOver()).not.equal(first)
     })
 
     for (const [loss, statement] of [

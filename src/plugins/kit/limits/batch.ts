@@ -58,6 +58,12 @@ export interface Serial {
   readonly number: number
 }
 
+/**
+ * A marker moves to a new row after this many updates. While an old snapshot is open, Postgres keeps every
+ * version of a row, and each statement reads them all. A lower number means more rows.
+ */
+export const markerUpdatesMax = 500
+
 /** How long a store keeps the last number of a sender. */
 export const serialSeconds = 7200
 
