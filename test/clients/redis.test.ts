@@ -307,6 +307,66 @@ describe('rate limits with policy redis', () => {
         await redis.call('ACL', 'DELUSER', 'narrow')
       })
 
+      it('sends Redis at most 1.5 kB per request once it has loaded the scripts', async () => {
+        const link = await TcpProxy.to('127.0.0.1', server.port)
+        await using _ = { [Symbol.asyncDispose]: () => link.stop() }
+        await limit({ minute: 1000, month: 1000, redis: { port: link.port } })
+        let bytes = 0
+        link.onRequest = (data) => {
+          bytes += data.length
+        }
+        await eventually(async () => {
+          bytes = 0
+          expect(await passedOf(1, 0)).equal(1)
+          expect(bytes).within(100, 1500)
+        })
+      })
+
+      it('grants exactly the limit while the scripts are flushed and EVALSHA is revoked', async () => {
+        const changes = [
+          ['SCRIPT', 'FLUSH'],
+          ['ACL', 'SETUSER', 'changing', '-evalsha'],
+        ] as const
+        await redis.call('ACL', 'SETUSER', 'changing', 'on', '>secret', '~*', '+@all')
+        const login = { username: 'changing', password: 'secret' }
+        await limit({
+          hour: 300,
+          limit_by: 'header',
+          header_name: 'x-caller',
+          fault_tolerant: false,
+          redis: login,
+        })
+        const statuses = new Set<number>()
+        for (let round = 0; round < 60; round++) {
+          const burst = Array.from({ length: 10 }, (_, i) => get(i % 2, 'x-caller', `${i % 5}`))
+          const [command, ...args] = changes[round < 54 ? 0 : 1]
+          if (round % 3 === 2) await redis.call(command, ...args)
+          for (const { status } of await Promise.all(burst)) statuses.add(status)
+        }
+        expect([...statuses, ...(await countsIn(redis))]).deep.equal([200, ...Array(5).fill('120')])
+        expect(await redis.info('errorstats'))
+          .include('NOSCRIPT')
+          .and.include('NOPERM')
+        await redis.call('ACL', 'DELUSER', 'changing')
+      })
+
+      it('keeps counting behind a proxy that closes the connection on EVALSHA', async () => {
+        const link = await TcpProxy.to('127.0.0.1', server.port)
+        await using _ = { [Symbol.asyncDispose]: () => link.stop() }
+        let cuts = 0
+        link.onRequest = (data, wire) => {
+          if (!/evalsha/i.test(data.toString())) return
+          cuts++
+          wire.cut()
+        }
+        await limit({ hour: 100, redis: { port: link.port } })
+        await eventually(async () => expect([await passedOf(1, 0), cuts]).deep.equal([1, 1]))
+        const before = Number((await countsIn(redis))[0])
+        for (let i = 0; i < 10; i++) await passedOf(1, 0)
+        expect(Number((await countsIn(redis))[0])).least(before + 10)
+        expect(cuts).equal(1)
+      })
+
       it('reports a command that the Redis user may not run, and writes the counts once it is allowed', async () => {
         await redis.call('ACL', 'SETUSER', 'lacking', 'on', '>secret', '~*', '+@all', '-expire')
         await limit({ hour: 10, redis: { username: 'lacking', password: 'secret' } })
@@ -612,9 +672,10 @@ describe('rate limits with policy redis', () => {
       it(`corrects the count of a request that got ${status} when Redis replies after the timeout`, async () => {
         await add('rate-limiting', { hour: 20, fault_tolerant, redis: { timeout: 1000 } })
         await get(0)
-        const scripts = async () =>
-          Number(/cmdstat_eval:calls=(\d+)/.exec(await redis.info('commandstats'))?.[1])
-        const before = await scripts()
+        const markerNumber = async () => Number(await redis.get(String(await redis.keys('*:troop:node:*'))))
+        const before = await markerNumber()
+        // The probe for EVALSHA must not be the client that Redis blocks.
+        await until(async () => String(await redis.call('CLIENT', 'LIST')).includes('cmd=evalsha'))
         await redis.call('CLIENT', 'PAUSE', 600_000, 'WRITE')
         const response = get(0)
         await until(async () => /blocked_clients:1/.test(await redis.info('clients')))
@@ -622,7 +683,7 @@ describe('rate limits with policy redis', () => {
         expect((await response).status).equal(status)
         await redis.call('CLIENT', 'UNPAUSE')
         // The marker follows each batch, and precedes the refund on the new connection.
-        await until(async () => (await scripts()) === before + (fault_tolerant ? 2 : 5))
+        await until(async () => (await markerNumber()) === before + (fault_tolerant ? 1 : 3))
         expect(await countsIn(redis)).deep.equal([count])
       })
 

@@ -120,6 +120,8 @@ export interface CountFailure {
   readonly message: string
   /** True if the store has certainly counted nothing, and may accept the same request later. */
   readonly isRepeatable: boolean
+  /** True if the store is healthy, so that waiting calls join the next batch instead of failing. */
+  readonly isRetried?: boolean
   /** True if the store may have counted the request, and would then recognize its `serial`. */
   readonly isNumbered?: boolean
   /** The current state of the counter, if an earlier result shows that a limit is used up. */

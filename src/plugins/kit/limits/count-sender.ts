@@ -150,9 +150,7 @@ export class CountSender {
       timer,
       state: 'queued',
     }
-    const queued = this.#queue.get(key) ?? { counter, calls: new Set() }
-    this.#queue.set(key, queued)
-    queued.calls.add(call)
+    this.#enqueue(call)
     // A plugin that reads several counters needs only one batch.
     if (wants) this.#sendCalls()
     else queueMicrotask(() => this.#sendCalls())
@@ -190,6 +188,12 @@ export class CountSender {
     } while (this.#pending.size > 0 && !this.#isFailing)
     for (const [key, counter] of this.#pending.counters()) this.#abandon(this.#takePending(key, counter))
     this.#abandon(this.#takeUnconfirmed())
+  }
+
+  #enqueue(call: QueuedCall): void {
+    const queued = this.#queue.get(call.key) ?? { counter: call.counter, calls: new Set() }
+    this.#queue.set(call.key, queued)
+    queued.calls.add(call)
   }
 
   /**
@@ -314,7 +318,7 @@ export class CountSender {
       )
       .then((outcomes) => {
         const failures = outcomes.filter((outcome) => 'message' in outcome)
-        this.#isFailing = failures.some(({ isRepeatable, isNumbered }) => isRepeatable || isNumbered)
+        this.#isFailing = failures.some((one) => (one.isRepeatable || one.isNumbered) && !one.isRetried)
         if (failures.every(({ isRepeatable }) => isRepeatable)) this.#serials.release(sender)
         for (const [i, entry] of batch.entries()) {
           const outcome = outcomes[i] as CountOutcome
@@ -351,8 +355,10 @@ export class CountSender {
 
   #settleFailure(entry: SentEntry, failure: CountFailure): void {
     const { key, counter, at, times, unreported, calls, isResent } = entry
-    for (const call of calls) this.#fail(call, failure)
-    if (unreported > 0) this.#report(failure.message, unreported)
+    for (const call of calls)
+      if (failure.isRetried && call.state === 'sent') this.#requeue(call)
+      else this.#fail(call, failure)
+    if (unreported > 0 && !failure.isRetried) this.#report(failure.message, unreported)
     const pendingCount = { at, times: times + passedOf(calls), unreported: 0 }
     if (pendingCount.times === 0) return
     const again = { ...entry, ...pendingCount, calls: [], isResent: true }
@@ -360,6 +366,13 @@ export class CountSender {
     if (failure.isRepeatable && !isResent) this.#enqueuePending(key, counter, pendingCount)
     else if ((failure.isRepeatable || failure.isNumbered) && this.#serials.keep(again)) this.#flushLater()
     else this.#abandon([again])
+  }
+
+  #requeue(call: QueuedCall): void {
+    this.#awaited--
+    call.state = 'queued'
+    this.#enqueue(call)
+    queueMicrotask(() => this.#sendCalls())
   }
 
   /** Ends the wait of a call without a result of the store. */

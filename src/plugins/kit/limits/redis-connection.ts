@@ -8,6 +8,7 @@ import type { NodeHost } from '../../api/shipped.ts'
 import { isReplyError, loadLibrary, openClient, timeoutOf } from './redis-client.ts'
 import type { RedisSettings } from './redis-fields.ts'
 import { hasWrittenNothing, missingCommandOf } from './redis-script.ts'
+import { DigestRejected, RedisScriptCache } from './redis-script-cache.ts'
 
 /** Time between attempts to reach an unreachable server. No request waits for them. */
 const retryMs = 1000
@@ -42,7 +43,7 @@ export interface Session {
    * Returns the numbers that the script returns.
    * @param scriptArgs  the script gets it as JSON
    * @param onLate  called if the reply exceeds the timeout. Further batches then get a new session.
-   * @throws {ScriptNotRun} or any other error if the script may have written something
+   * @throws {ScriptNotRun} or {DigestRejected}, or any other error if the script may have written something
    */
   run(
     script: string,
@@ -64,6 +65,7 @@ export class RedisConnection {
   readonly #host: Host
   readonly #unresponsive: UnresponsiveAddresses
   readonly #listener: ConnectionListener
+  readonly #scripts = new RedisScriptCache()
   #client: Promise<Redis> | undefined
   readonly #sessions = new WeakMap<Redis, Session>()
   /** The last script that failed because a command was denied or missing. */
@@ -149,10 +151,11 @@ export class RedisConnection {
     })
     try {
       gatherWrites(client)
-      const reply = await client.eval(script, keys.length, ...keys, JSON.stringify(scriptArgs))
+      const reply = await this.#scripts.run(client, script, keys, JSON.stringify(scriptArgs))
       if (script === this.#deniedScript) this.#reportDenied(undefined)
       return reply as number[]
     } catch (error) {
+      if (error instanceof DigestRejected) throw error
       if (!isReplyError(error)) throw new Error(this.#describe(this.#cause ?? error))
       const command = missingCommandOf(error)
       const message = this.#describe(command ? this.#denialOf(command) : error)

@@ -11,6 +11,7 @@ import {
 import { type RedisConnection, ScriptNotRun, ServerIsReplica, type Session } from './redis-connection.ts'
 import type { RedisMarker } from './redis-marker.ts'
 import { type CountInRedis, deniesKey, type RunScript, spansShards } from './redis-script.ts'
+import { DigestRejected } from './redis-script-cache.ts'
 
 export interface RedisStoreOptions {
   readonly connection: RedisConnection
@@ -76,7 +77,7 @@ export class RedisStore {
   async #check(session: Session, run: RunScript, requests: readonly CountRequest[]): Promise<void> {
     const isNew = !this.#checked.has(session)
     try {
-      await this.#options.marker?.advance(run, isNew, Math.max(...requests.map(lifetimeOf)))
+      await this.#options.marker?.advance(withRetry(run), isNew, Math.max(...requests.map(lifetimeOf)))
       this.#checked.set(session, true)
     } catch (error) {
       if (!isNew) this.#checked.set(session, false)
@@ -91,12 +92,15 @@ export class RedisStore {
       try {
         return { ...(await count(run, request, true)), epoch }
       } catch (error) {
+        // A retry here could follow a higher serial number of the batch, and would then count nothing.
+        if (error instanceof DigestRejected)
+          return { message: error.message, isRepeatable: true, isRetried: true }
         if (!spansShards(error) && !deniesKey(error)) return this.#failureOf(error)
       }
     try {
-      const result = await count(run, request, false)
+      const result = await count(withRetry(run), request, false)
       this.#hasMarkers = false
-      return { ...result, epoch }
+      return { ...result, epoch, lacksMarkers: true }
     } catch (error) {
       return { ...this.#failureOf(error), isNumbered: false }
     }
@@ -105,4 +109,13 @@ export class RedisStore {
   #failureOf(error: unknown, isRepeatable = error instanceof ScriptNotRun): CountFailure {
     return { message: describeError(error), isRepeatable, isNumbered: !isRepeatable && this.#hasMarkers }
   }
+}
+
+/** Only for scripts whose order does not matter. */
+function withRetry(run: RunScript): RunScript {
+  const retrying: RunScript = (...args) =>
+    run(...args).catch((error) =>
+      error instanceof DigestRejected ? retrying(...args) : Promise.reject(error),
+    )
+  return retrying
 }
