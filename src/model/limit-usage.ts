@@ -8,6 +8,19 @@ export interface UsageRequest {
   /** The values of the other parts of a `compound_identifier`, by identifier. */
   readonly subjects?: Readonly<Record<string, string>> | undefined
   readonly correction?: UsageCorrection | undefined
+  /**
+   * Makes `correction` a repetition of the one that returned these times. It then changes only a store that
+   * does not have it yet.
+   */
+  readonly correctedAt?: readonly number[] | undefined
+  /** True to bring everything that the worker holds for the counter up to date; see `Correcting.refresh`. */
+  readonly refreshes?: boolean | undefined
+}
+
+export interface UsageReport {
+  readonly periods: PeriodUsages
+  /** The result of `Correcting.correct` for each counter that the request's correction concerns. */
+  readonly correctedAt: readonly number[]
 }
 
 /** Has either `spent` or `periods`. */
@@ -27,6 +40,8 @@ export type PeriodUsages = Record<string, PeriodUsage>
 export interface LimitDescription {
   /** True if each node has its own counters. */
   readonly isLocal: boolean
+  /** True if the counters are in Postgres. A Redis address can lead each node to another server. */
+  readonly hasSingleStore: boolean
   /** The plugin's `limit_by` or `identifier` values. `UsageRequest.caller` belongs to the first one. */
   readonly identifiers: readonly [string, ...string[]]
   /** The keys of its `PeriodUsages`. */
@@ -37,15 +52,17 @@ export interface LimitDescription {
 export function describeLimit({ name, config }: Row): LimitDescription | undefined {
   if (!isObject(config)) return undefined
   const isLocal = (config.policy ?? 'local') === 'local'
+  const hasSingleStore = (config.policy ?? config.strategy) === 'cluster'
   const identifiers = [String(config.limit_by ?? 'consumer')] as const
   switch (name) {
     case 'rate-limiting':
     case 'ai-budget':
-      return { isLocal, identifiers, periods: limitedPeriods(config) }
+      return { isLocal, hasSingleStore, identifiers, periods: limitedPeriods(config) }
     case 'response-ratelimiting': {
       const limits = Object.entries(isObject(config.limits) ? config.limits : {})
       return {
         isLocal,
+        hasSingleStore,
         identifiers,
         periods: limits.flatMap(([limit, periodLimits]) => limitedPeriods(periodLimits, limit)),
       }
@@ -55,6 +72,7 @@ export function describeLimit({ name, config }: Row): LimitDescription | undefin
       const [first = String(config.identifier)] = compound.has('consumer') ? ['consumer'] : compound
       return {
         isLocal: config.strategy === 'local' || Number(config.sync_rate) < 0,
+        hasSingleStore,
         identifiers: [first, ...[...compound].filter((identifier) => identifier !== first)],
         periods: listOf(config.window_size).map((seconds) => windowName(Number(seconds))),
       }

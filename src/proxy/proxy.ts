@@ -10,7 +10,7 @@ import { type Logger, silentLogger } from '../base/logs/logger.ts'
 import type { Deadline } from '../base/threads/deadline.ts'
 import { unlimitedMemory } from '../base/threads/memory-budget.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import type { PeriodUsages, UsageRequest } from '../model/limit-usage.ts'
+import type { UsageReport, UsageRequest } from '../model/limit-usage.ts'
 import { tableOf } from '../model/stored.ts'
 import type { Plugin } from '../plugins/api/plugin.ts'
 import type { CompressionRule, NodeHost, ShippedPhases } from '../plugins/api/shipped.ts'
@@ -146,7 +146,7 @@ export interface Gateway {
    * Returns a caller's current usage from the rate-limiting plugin that `plugin` configures. Returns null if
    * that plugin cannot run, or cannot reach its counters.
    */
-  callerUsage(plugin: Row, request: UsageRequest): Promise<PeriodUsages | null>
+  callerUsage(plugin: Row, request: UsageRequest): Promise<UsageReport | null>
   /**
    * Replaces the shadow run, which evaluates live requests against a proposed configuration. Undefined only
    * ends the current run.

@@ -1,4 +1,6 @@
 // Each limiting plugin follows resets and empty restarts of its store, on a node and on a data plane.
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { expect } from 'chai'
 import { Redis } from 'ioredis'
@@ -37,20 +39,25 @@ describe('quotas on real nodes', () => {
   let controlPlane: NodeProcess
   let node: NodeProcess
   let dataPlane: NodeProcess
-  let startRedis: (port?: number) => Promise<ServerProcess>
+  let startRedis: (port?: number, address?: string) => Promise<ServerProcess>
   let redis: ServerProcess
 
   before(async function () {
     const program = requireProgram(this, 'redis-server')
-    startRedis = (port) =>
-      ServerProcess.start(program, (free) => ['--port', `${free}`, '--save', '', '--bind', '127.0.0.1'], port)
+    startRedis = (port, address = '127.0.0.1') =>
+      ServerProcess.start(program, (free) => ['--port', `${free}`, '--save', '', '--bind', address], port)
     redis = await startRedis()
     resources.defer(() => redis.stop())
     postgres = resources.adopt(await testServer(), (made) => made.remove())
     planes = resources.adopt(await Planes.make(await postgres.database()), (made) => made.remove())
     controlPlane = await planes.startControlPlane()
-    node = await planes.group.start({ workers: 2 })
-    dataPlane = await planes.startDataPlane([controlPlane], { workers: 1 })
+    const resolving = async (address: string) => {
+      const hosts_file = join(planes.dir, `hosts-${address}`)
+      await writeFile(hosts_file, `${address} redis.test\n`)
+      return { dns: { hosts_file } }
+    }
+    node = await planes.group.start({ workers: 2, ...(await resolving('127.0.0.1')) })
+    dataPlane = await planes.startDataPlane([controlPlane], { workers: 1, ...(await resolving('127.0.0.2')) })
     const usage = { prompt_tokens: 20, completion_tokens: 80, total_tokens: 100 }
     planes.group.upstream.answer = (_, response) =>
       response
@@ -190,6 +197,55 @@ describe('quotas on real nodes', () => {
         expect(await correct(0)).include('"spent":0,')
         for (const at of [node, node, node, dataPlane]) expect(await statusAt(at)).equal(200)
       })
+
+  it('are reset in the Redis of each datacenter, and a node that cannot reach its own is named', async () => {
+    const remote = await startRedis(redis.port, '127.0.0.2')
+    resources.defer(() => remote.stop())
+    await until(() => remote.output.includes('Ready to accept'))
+    const correct = async (name: string, through: NodeProcess, spent: number) => {
+      const { headers } = await through.askGateway('PATCH', `/plugins/both-${name}/usage/127.0.0.1`, {
+        spent,
+      })
+      return [headers.get('x-troop-applied'), headers.get('x-troop-lagging')]
+    }
+    for (const [name, configOf] of Object.entries(plugins)) {
+      const route = `both-${name}`
+      const config = {
+        ...configOf('redis'),
+        redis: { host: 'redis.test', port: redis.port, timeout: 20_000 },
+      }
+      await node.askGateway('POST', '/services/shop/routes', { name: route, paths: [`/${route}/`] })
+      await node.askGateway('POST', `/routes/${route}/plugins`, { name, instance_name: route, config })
+      const init = { method: 'POST', body: JSON.stringify(chat) }
+      const statuses = () =>
+        Promise.all(
+          [node, dataPlane].map(async (at) => (await at.call(`/${route}/v1/completions`, init)).status),
+        )
+      expect(await correct(name, node, 9000)).deep.equal(['3/3', null])
+      expect(await statuses(), name).deep.equal([429, 429])
+      expect(await correct(name, controlPlane, 0)).deep.equal(['3/3', null])
+      expect(await statuses(), name).deep.equal([200, 200])
+    }
+    await remote.stop()
+    const [applied, lagging] = await correct('rate-limiting', node, 0)
+    expect([applied, lagging?.split(',').length]).deep.equal(['2/3', 1])
+  })
+
+  it('are reset for another configuration that shares the counter and has its own sync_rate', async () => {
+    const settings = { policy: 'redis', redis: { host: '127.0.0.1', port: redis.port, timeout: 20_000 } }
+    const add = (plugin: JsonObject) =>
+      node.askGateway('POST', '/routes/shared/plugins', { name: 'rate-limiting', ...plugin })
+    await node.askGateway('POST', '/services/shop/routes', { name: 'shared', paths: ['/shared/'] })
+    await node.askGateway('POST', '/routes/shared/plugins', { name: 'key-auth' })
+    await node.askGateway('POST', '/consumers', { username: 'bob' })
+    await node.askGateway('POST', '/consumers/bob/key-auth', { key: 'bobs-key' })
+    await add({ instance_name: 'everyone', config: { ...settings, year: 100 } })
+    await add({ consumer: { username: 'bob' }, config: { ...settings, year: 2, sync_rate: 60 } })
+    const call = async () => (await dataPlane.call('/shared/', { headers: { apikey: 'bobs-key' } })).status
+    expect([await call(), await call(), await call()]).deep.equal([200, 200, 429])
+    await node.askGateway('PATCH', '/plugins/everyone/usage/bob', { spent: 0 })
+    expect([await call(), await call(), await call()]).deep.equal([200, 200, 429])
+  })
 
   it('are not estimated for the Admin API while the store is unreachable', async () => {
     for (const [name, configOf] of Object.entries(plugins)) {

@@ -2,13 +2,23 @@
 import { z } from 'zod'
 import { deliveryOf, QueryDefinition } from '../../cluster/query-definition.ts'
 import { queryTrafficNode } from '../../cluster/traffic-nodes.ts'
+import type { UsageReport } from '../../model/limit-usage.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import type { FeaturePart } from '../../node/steps/feature-part.ts'
 import { servesTraffic } from '../../settings/roles.ts'
-import { chooseCorrector, correctSharedUsage, hasCounts, type NodeUsages } from './correction.ts'
+import {
+  chooseCorrector,
+  correctSharedUsage,
+  hasCounts,
+  isUnused,
+  mergeReports,
+  type NodeUsages,
+} from './correction.ts'
 import { type QueryUsage, usageRoutes } from './routes.ts'
 import { periodUsages, usageCorrection } from './schemas.ts'
+
+const correctionTimes = z.array(z.number()).readonly()
 
 const params = z.object({
   plugin: z.string(),
@@ -19,17 +29,23 @@ const params = z.object({
    * The workers to query. Nodes on 0.8.0 neither send nor read this field, and reply with the bare periods.
    */
   workers: z.enum(['one', 'all']).optional(),
+  /** Nodes before 0.10.0 ignore it. They would apply a `correction` once for each worker. */
+  repetition: z.object({ correction: usageCorrection, correctedAt: correctionTimes }).optional(),
 })
 
 type UsageParams = z.output<typeof params>
 
 const usageReply = z.union([
-  z.object({ periods: periodUsages }).transform(({ periods }) => ({ periods, isOutdated: false })),
-  periodUsages.transform((periods) => ({ periods, isOutdated: true })),
+  z
+    .object({ periods: periodUsages, correctedAt: correctionTimes.default([]) })
+    .transform((report) => ({ ...report, isOutdated: false })),
+  periodUsages.transform((periods) => ({ periods, correctedAt: [], isOutdated: true })),
 ])
 
 /** The name dates from 0.8.0, which replies only for ai-budget. */
 const usageQuery = new QueryDefinition('token-usage', params, usageReply)
+
+const noCounts: UsageReport = { periods: {}, correctedAt: [] }
 
 /** A correction takes three round trips to the counters. */
 const workerCall = { limitMs: 20_000, act: 'reach the counters' }
@@ -41,28 +57,28 @@ export const limitUsage = defineFeature(({ setup, agent, workers }): FeaturePart
   const readHere = new Set<string>()
 
   /** Returns null if a worker that was queried has not reached the counters. */
-  const queryLocally = async ({ plugin, workers: workerScope, ...request }: UsageParams) => {
+  const queryLocally = async ({ plugin, workers: workerScope, repetition, ...request }: UsageParams) => {
     const row = await agent.store.read(gatewayTables.plugins, { id: plugin })
     if (!row) return null
     if (workerScope !== 'all') return workers.callOne('callerUsage', [row, request], workerCall)
     const { results, isComplete } = await workers.callServing(
       'callerUsage',
-      [row, request],
+      [row, { ...request, ...repetition, refreshes: true }],
       workerCall.limitMs,
     )
-    return isComplete && !results.includes(null) ? (results[0] ?? {}) : null
+    return isComplete && results.every((report) => report !== null) ? mergeReports(results) : null
   }
 
   const queryLocallyAsFallback = async (usageParams: UsageParams) => {
-    const periods = await queryLocally(usageParams)
-    if (periods && !hasProxy) readHere.add(usageParams.plugin)
-    return periods
+    const report = await queryLocally(usageParams)
+    if (report && !hasProxy) readHere.add(usageParams.plugin)
+    return report
   }
 
   /** A control plane may not reach Redis, so it prefers a node that takes traffic. */
   const read = async (usageParams: UsageParams) => {
     const usage = hasProxy ? undefined : (await queryTrafficNode(cluster, usageQuery, usageParams))?.answer
-    return hasCounts(usage) ? usage.periods : queryLocallyAsFallback(usageParams)
+    return hasCounts(usage) ? usage : queryLocallyAsFallback(usageParams)
   }
 
   const correct = async (usageParams: UsageParams, before: NodeUsages) => {
@@ -70,34 +86,42 @@ export const limitUsage = defineFeature(({ setup, agent, workers }): FeaturePart
     if (!node) return queryLocallyAsFallback(usageParams)
     const replies = await usageQuery.queryAll(cluster, usageParams, { only: ({ name }) => name === node })
     // A data plane cannot correct a count in Postgres if its own control plane is on 0.8.0.
-    return replies.get(node)?.periods ?? queryLocallyAsFallback(usageParams)
+    return replies.get(node) ?? queryLocallyAsFallback(usageParams)
   }
 
-  const queryUsage: QueryUsage = async (request, isLocal) => {
+  const queryUsage: QueryUsage = async (request, { isLocal, hasSingleStore, isNameUnverified }) => {
+    const { correction, ...counter } = request
     const usageParams = { ...request, workers: 'one' } as const
     if (isLocal) {
+      const before = correction && (await usageQuery.queryAll(cluster, { ...counter, workers: 'one' }))
       const replies = await usageQuery.queryAll(cluster, usageParams)
       const nodes = [...replies].flatMap(([node, usage]) => (hasCounts(usage) ? [[node, usage.periods]] : []))
-      return { usage: { nodes: Object.fromEntries(nodes) }, delivery: deliveryOf(replies) }
+      const usage = { nodes: Object.fromEntries(nodes) }
+      return { usage, delivery: deliveryOf(replies), isUnused: before && isUnused(before) }
     }
-    const { correction, ...counter } = request
     if (!correction) {
-      const periods = await read(usageParams)
-      return periods ? { usage: { periods }, delivery: undefined } : undefined
+      const report = await read(usageParams)
+      return report ? { usage: { periods: report.periods } } : undefined
     }
-    const corrected = await correctSharedUsage(
-      (before) => correct(usageParams, before),
-      () => usageQuery.queryAll(cluster, { ...counter, workers: 'all' }),
-    )
-    return corrected && { usage: { periods: corrected.periods }, delivery: corrected.delivery }
+    const corrected = await correctSharedUsage({
+      correction,
+      hasSingleStore,
+      isNameUnverified,
+      queryAllWorkers: (repetition) =>
+        usageQuery.queryAll(cluster, { ...counter, repetition, workers: 'all' }),
+      correct: (before) => correct(usageParams, before),
+    })
+    if (!corrected) return undefined
+    const { periods, ...outcome } = corrected
+    return { usage: { periods }, ...outcome }
   }
 
   return {
     answers: usageQuery.handleWith(async (usageParams) => {
       const hasRecords = hasProxy || (usageParams.workers === 'all' && readHere.has(usageParams.plugin))
-      const periods = hasRecords ? await queryLocally(usageParams) : {}
-      return periods && usageParams.workers ? { periods } : periods
+      const report = hasRecords ? await queryLocally(usageParams) : noCounts
+      return report && (usageParams.workers ? report : report.periods)
     }),
-    routes: ({ store, logger }) => usageRoutes({ store, logger, queryUsage }),
+    routes: ({ store, model, logger }) => usageRoutes({ store, model, logger, queryUsage }),
   }
 })

@@ -1,8 +1,6 @@
 // GET and PATCH /plugins/:plugin/usage/:caller
-import { isIP } from 'node:net'
 import type { RouterContext } from '@koa/router'
 import { readInput } from '../../admin/kong3/input.ts'
-import { queryOf } from '../../admin/kong3/listing.ts'
 import {
   type AdminOperation,
   jsonResponse,
@@ -15,41 +13,38 @@ import { AdminError, badRequest, notFound } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
 import { actorOf } from '../../admin/server/request.ts'
 import { isReader, secretLookupError } from '../../admin/server/rights.ts'
+import { sendWarnings } from '../../admin/server/warning-header.ts'
 import { nameOfActor } from '../../base/actor.ts'
-import type { JsonObject, Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import { canonicalHost } from '../../base/net/address.ts'
-import { isStorable } from '../../base/text.ts'
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
-import type { Store } from '../../datastore/rows/store.ts'
-import { describeLimit, type UsageCorrection, type UsageRequest } from '../../model/limit-usage.ts'
+import {
+  describeLimit,
+  type LimitDescription,
+  type UsageCorrection,
+  type UsageRequest,
+} from '../../model/limit-usage.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import type { Table } from '../../model/tables/define.ts'
-import { isUuid } from '../../model/tables/uuid.ts'
+import { type CallerLookup, findCounter, findRow, hasFreeText } from './caller-lookup.ts'
+import type { CorrectionRounds } from './correction.ts'
 import { type CallerUsage, callerUsage, usageCorrection } from './schemas.ts'
 
 /** Returns undefined if the counters cannot be reached. */
 export type QueryUsage = (
   request: UsageRequest & { readonly plugin: string },
-  isLocal: boolean,
-) => Promise<{ readonly usage: CallerUsage; readonly delivery: DeliveryReport | undefined } | undefined>
+  limit: LimitDescription & Pick<CorrectionRounds, 'isNameUnverified'>,
+) => Promise<UsageOutcome | undefined>
 
-interface UsageOptions {
-  readonly store: Pick<Store, 'read'>
+interface UsageOutcome {
+  readonly usage: CallerUsage
+  readonly delivery?: DeliveryReport
+  /** True if a correction has found no count. */
+  readonly isUnused?: boolean | undefined
+}
+
+interface UsageOptions extends CallerLookup {
   readonly logger: Logger
   readonly queryUsage: QueryUsage
 }
-
-/** The table and name column in which to look up a caller, for each `limit_by` value that is an entity. */
-const namedRows: Readonly<Record<string, readonly [Table, column: string]>> = {
-  consumer: [gatewayTables.consumers, 'username'],
-  service: [gatewayTables.services, 'name'],
-  route: [gatewayTables.routes, 'name'],
-  'consumer-group': [gatewayTables.consumer_groups, 'name'],
-}
-
-/** A longer value may not fit into the index in Postgres. Header values are hashed there. */
-const subjectBytesMax = 2000
 
 const operation = {
   path: '/plugins/:plugin/usage/:caller',
@@ -75,7 +70,7 @@ const operation = {
     ),
   ],
   responses: {
-    200: jsonResponse('The usage', callerUsage, ['X-Troop-Applied', 'X-Troop-Lagging']),
+    200: jsonResponse('The usage', callerUsage, ['X-Troop-Applied', 'X-Troop-Lagging', 'X-Troop-Warning']),
     400: 'The request does not identify a counter',
     404: 'The limit or caller was not found',
     503: 'The counters cannot be reached',
@@ -130,67 +125,27 @@ async function respondWithUsage(
   }
   const isSecret = limit.identifiers.includes('header')
   if (isSecret && isReader(ctx)) throw secretLookupError("a header's value")
-  const counter = await findCounter(ctx, store, plugin, limit.identifiers)
-  const result = await queryUsage({ plugin: String(plugin.id), ...counter, correction }, limit.isLocal)
+  const counter = await findCounter(ctx, options, plugin, limit.identifiers)
+  const isNameUnverified = limit.identifiers.includes('credential') && hasFreeText(counter)
+  const request = { plugin: String(plugin.id), ...counter, correction }
+  const result = await queryUsage(request, { ...limit, isNameUnverified })
   if (!result) throw new AdminError(503, `The counters for this ${noun} cannot be reached`)
   if (correction) {
     const fields = { caller: nameOfActor(actorOf(ctx)), plugin: plugin.id }
-    const { caller, subjects } = isSecret ? ({} as Partial<UsageRequest>) : counter
+    const hidesName = isSecret || (isNameUnverified && result.isUnused)
+    const { caller, subjects } = hidesName ? ({} as Partial<UsageRequest>) : counter
     if (isBudget) logger.info('token usage corrected', { ...fields, team: caller, ...correction })
     else logger.info('limit usage corrected', { ...fields, subject: caller, ...subjects, ...correction })
   }
   if (result.delivery) setDeliveryHeaders(ctx, result.delivery)
+  if (result.isUnused) sendWarnings(ctx, [unusedWarning(limit)], logger)
   send(ctx, 200, result.usage)
 }
 
-/** The query has the other parts of a compound identifier, unless the plugin itself determines them. */
-async function findCounter(
-  ctx: RouterContext,
-  store: UsageOptions['store'],
-  plugin: Row,
-  [first, ...others]: readonly [string, ...string[]],
-): Promise<Pick<UsageRequest, 'caller' | 'subjects'>> {
-  const { route, service, consumer_group, config } = plugin
-  const known: Partial<Row> = {
-    route,
-    service,
-    'consumer-group': consumer_group,
-    path: (config as JsonObject).path,
-  }
-  const subjects: Record<string, string> = {}
-  for (const identifier of others) {
-    const name = queryOf(ctx)[identifier] || known[identifier]
-    if (!name)
-      throw badRequest(
-        `This plugin also counts by ${identifier}, so the query parameter ${identifier} is required`,
-      )
-    subjects[identifier] = await findSubject(store, identifier, String(name))
-  }
-  return { caller: await findSubject(store, first, ctx.params.caller as string), subjects }
-}
-
-/** An unknown id or an address can have a count too, since a request may lack a consumer. */
-async function findSubject(store: UsageOptions['store'], identifier: string, name: string): Promise<string> {
-  if (!isStorable(name)) throw notFound()
-  // The proxy reads a header as one character for each byte.
-  if (identifier === 'header') return Buffer.from(name).toString('latin1')
-  if (Buffer.byteLength(name) > subjectBytesMax)
-    throw badRequest(`${identifier}: expected at most ${subjectBytesMax} bytes`)
-  if (identifier === 'path' || identifier === 'credential') return name
-  const named = namedRows[identifier]
-  const row = named && (await findRow(store, ...named, name))
-  if (row) return String(row.id)
-  if (isUuid(name.toLowerCase())) return name.toLowerCase()
-  if (isIP(name)) return canonicalHost(name)
-  throw notFound()
-}
-
-async function findRow(
-  store: UsageOptions['store'],
-  table: Table,
-  column: string,
-  name: string,
-): Promise<Row | null> {
-  const id = name.toLowerCase()
-  return (isUuid(id) && (await store.read(table, { id }))) || store.read(table, { [column]: name })
+/** The warning does not repeat the caller, which may be a secret. */
+function unusedWarning({ identifiers }: LimitDescription): string {
+  const hint = identifiers.includes('credential')
+    ? "; a credential is identified by its id, not by its key or its consumer's name"
+    : ''
+  return `caller: no counter was found; this plugin counts by ${identifiers.join(', ')}${hint}`
 }

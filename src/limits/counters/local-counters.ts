@@ -183,7 +183,7 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
     return ask.windows.map(({ seconds }) => this.#withWindow(ask, seconds))
   }
 
-  correct(ask: Ask, correction: Correction): void {
+  correct(ask: Ask, correction: Correction): number {
     const isCorrected = this.#withEntry(nameOf(ask), (entry, nowMs) => {
       const counts = correction(Object.values(this.#used(entry, nowMs)))
       this.#words.set(counts.map(clamped), entry + entryLayout.counts)
@@ -191,9 +191,10 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
       return true
     })
     if (!isCorrected) throw lockTimeout()
+    return 0
   }
 
-  correctWindows(ask: WindowRequest, correction: Correction): void {
+  correctWindows(ask: WindowRequest, correction: Correction): number {
     const counts = correction(this.readWindows(ask).map(usedOf))
     for (const [i, { seconds }] of ask.windows.entries())
       this.#withWindow(ask, seconds, (count) => ({
@@ -202,6 +203,7 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
         previous: 0,
         marks: count.marks.map(() => 0),
       }))
+    return 0
   }
 
   changeKnown(name: string, mode: 'create' | 'existing', change: (record: KnownRecord) => void): void {
@@ -446,7 +448,9 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
       this.#words[i] = clamped(this.#at(i) + times)
     }
     const longest = periods.findLast((period) => limits[period] !== undefined)
-    if (longest) this.#words[entry + entryLayout.expires] = windowEndsAt(longest, nowMs) / 1000
+    // Another configuration that shares the entry may limit a longer period.
+    const expires = entry + entryLayout.expires
+    if (longest) this.#words[expires] = Math.max(this.#at(expires), windowEndsAt(longest, nowMs) / 1000)
   }
 
   #at(index: number): number {

@@ -5,7 +5,7 @@ import { type Kysely, type RawBuilder, sql } from 'kysely'
 import { type Period, periods, windowEndsAt, windowStartsAt } from '../../base/calendar.ts'
 import { partOf } from '../../base/window-count.ts'
 import type { Tables } from '../../datastore/postgres/tables.ts'
-import { type CountRequest, correctionSeconds } from '../../plugins/kit/limits/batch.ts'
+import { type CountRequest, correctionSeconds, storedKey } from '../../plugins/kit/limits/batch.ts'
 import { periodCountsTable } from '../../plugins/kit/limits/period-limit.ts'
 import { windowsTable } from '../../plugins/kit/limits/window-batch.ts'
 
@@ -30,8 +30,8 @@ const mergeSize = sql`used = case excluded.used[1] - held.used[1]
   else greatest(held.used, excluded.used) end`
 
 /** Returns the name of the row of `counter_markers` that has the time of a counter's last correction. */
-export function correctionMarkerOf({ table, api, identifier }: CountRequest): string {
-  return `correction ${table} ${api} ${identifier}`
+export function correctionMarkerOf(request: CountRequest): string {
+  return `correction ${storedKey(request)}`
 }
 
 export async function restoreCounts(db: Kysely<Tables>, requests: readonly CountRequest[]): Promise<void> {
@@ -67,11 +67,12 @@ async function replace(db: Kysely<Tables>, table: Sql, rows: readonly object[]):
       from body group by 1 order by 1
       on conflict (name) do update set number = excluded.number, expires_at = excluded.expires_at
       where held.number < excluded.number returning name)
-    insert into ${table} (api_id, identifier, windows, used, expires_at)
+    insert into ${table} as counter (api_id, identifier, windows, used, expires_at)
     select api, identifier, windows, used, expires from body where marker in (select name from newer)
     order by 1, 2
     on conflict (api_id, identifier) do update
-    set windows = excluded.windows, used = excluded.used, expires_at = excluded.expires_at`.execute(db)
+    set windows = excluded.windows, used = excluded.used,
+      expires_at = greatest(counter.expires_at, excluded.expires_at)`.execute(db)
 }
 
 /** Raises counters to the given counts. Skips the rows that lack the last correction of their counter. */

@@ -8,13 +8,21 @@ import type { WindowCounting, WindowRequest } from './shipped.ts'
  */
 export type Correction = (used: readonly number[]) => readonly number[]
 
-/**
- * Both methods fail as `Counting.take` does. Other workers see the change once they have read the counter.
- */
+/** The methods fail as `Counting.take` does. Other workers see a correction after `refresh`. */
 export interface Correcting {
-  correct(request: Ask, correction: Correction): void | Promise<void>
+  /**
+   * Returns the time that identifies the correction, or 0 unless it is the last one that the store has
+   * recorded.
+   * @param at  an earlier result. The correction is then skipped if the store has it, or cannot tell.
+   */
+  correct(request: Ask, correction: Correction, at?: number): number | Promise<number>
   /** The new count of a sliding window belongs entirely to the current window. */
-  correctWindows(request: WindowRequest, correction: Correction): void | Promise<void>
+  correctWindows(request: WindowRequest, correction: Correction, at?: number): number | Promise<number>
+  /**
+   * Writes the worker's pending counts and replaces its cached ones, for every configuration that shares
+   * the counter. A store in memory has neither.
+   */
+  refresh?(request: Ask | WindowRequest): Promise<void>
 }
 
 /** Every store of a node implements all of these. */

@@ -216,6 +216,15 @@ describe('cluster counters on Postgres', () => {
     expect(await test.query("select from counter_markers where name = 'sender old'")).length(0)
   })
 
+  it('keeps a counter for its longest period after a correction through a shorter limit', async () => {
+    const worker = workerOf(agentOf())
+    await worker.take({ ...countRequestFor({ year: 1000 }), cost: 900 })
+    const expiry = () => test.query('select expires_at from ratelimiting_metrics')
+    const before = await expiry()
+    await worker.correct(countRequestFor({ second: 100 }), (used) => used.map((count) => count - 2))
+    expect(await expiry()).deep.equal(before)
+  })
+
   it('applies simultaneous, identical corrections only once', async () => {
     const ask = countRequestFor({ month: 9000, year: 9000 })
     const workers = [workerOf(agentOf()), workerOf(agentOf()), workerOf(agentOf())]

@@ -51,8 +51,11 @@ export class CountingCluster {
     this.#chance = random
   }
 
-  /** Returns the hosts of the node's workers. */
-  addNode(path: Path, workers: number, syncMs?: number): NodeHost[] {
+  /**
+   * Returns the hosts of the node's workers.
+   * @param redis  the server that the Redis address leads to from this node
+   */
+  addNode(path: Path, workers: number, syncMs?: number, redis = this.store): NodeHost[] {
     const { clock } = this
     const common = { clock, logger: silentLogger }
     const buffer = localCountersBuffer(64)
@@ -61,7 +64,7 @@ export class CountingCluster {
     const options =
       path === 'redis'
         ? {
-            count: this.#redisBatch(),
+            count: this.#redisBatch(redis),
             startTimeout: (onTimeout: (text: string) => void) =>
               clock.after(redisTimeoutMs, () => onTimeout('timeout')),
             ...(syncMs && { collectMs: syncMs }),
@@ -86,26 +89,24 @@ export class CountingCluster {
     return new CounterQueue({ countAll, isUnreachable: () => false, clock: this.clock })
   }
 
-  #redisBatch(): CountBatch {
+  #redisBatch(store: ModelStore): CountBatch {
     return (requests, onLate) => {
       const failures = (isRepeatable: boolean) =>
         requests.map(() => ({ message: 'failed', isRepeatable, isNumbered: !isRepeatable }))
       const timer = this.clock.after(redisTimeoutMs, () => onLate(failures(false)))
-      return this.#count(requests, false)
+      return this.#count(requests, store, false)
         .catch((error) => failures(error instanceof DatastoreAway))
         .finally(() => timer.cancel())
     }
   }
 
   /** @param countsAll  false for Redis */
-  async #count(requests: readonly CountRequest[], countsAll = true) {
+  async #count(requests: readonly CountRequest[], store = this.store, countsAll = true) {
     await this.#travel()
     const kind = this.#fault?.kind
     if (kind === 'away') throw new DatastoreAway(undefined)
     const isCounted = kind !== 'lossy' || this.#chance() < 0.5
-    const results = (isCounted ? requests : []).map((one) =>
-      this.store.answer(one, this.clock.now(), countsAll),
-    )
+    const results = (isCounted ? requests : []).map((one) => store.answer(one, this.clock.now(), countsAll))
     await this.#travel()
     if (kind !== 'lossy') return results
     this.lost.push(...requests)

@@ -14,6 +14,8 @@ export class ModelStore {
   /** The last serial number of each sender, and the time of the last correction of each identifier. */
   #markers = new Map<string, number>()
   #epoch = 1
+  /** How often a correction has replaced a counter. */
+  replacements = 0
 
   /** The identifiers of all counters. */
   get identifiers(): string[] {
@@ -65,6 +67,7 @@ export class ModelStore {
     const floor = lowerBoundFor(request, this.#epoch)
     const correctedAt = this.#markers.get(identifier) ?? 0
     if (!floor || floor.correctedAt < correctedAt) return
+    if (floor.correctedAt > correctedAt) this.replacements++
     this.#markers.set(identifier, floor.correctedAt)
     const { used } = this.count({ ...request, wanted: 0, forced: 0 }, now)
     for (const [i, count] of floor.counts.entries()) {

@@ -177,6 +177,41 @@ describe("a caller's usage of a rate limit", () => {
       expect(await correct({ spent: 1 })).deep.equal([1, 0, 1])
     })
 
+  for (const policy of ['local', 'cluster'])
+    it(`warns about a reset by the wrong name with ${policy} counters, and stores no secret @slow`, async () => {
+      const name = `by-key-${policy}`
+      const call = await addLimit(name, 'rate-limiting', { policy, year: 1, limit_by: 'credential' })
+      const secrets = [`hidden-key-${policy}`, `hidden-secret-${policy}`] as const
+      await cluster.write('POST', '/consumers/metered/key-auth', { key: secrets[0] })
+      await cluster.write('POST', '/consumers/metered/jwt', { secret: secrets[1] })
+      const warningOf = async (caller: string, spent: number) => {
+        const { status, headers } = await ask('PATCH', `${name}/usage/${caller}`, { spent })
+        expect([status, headers.get('x-troop-applied')]).deep.equal([200, '2/2'])
+        return headers.get('x-troop-warning')
+      }
+      expect(await call(2)).deep.equal([200, 429])
+      expect(await warningOf('metered', 0)).match(/^caller: no counter was found; .* identified by its id/)
+      for (const secret of secrets) expect(await warningOf(secret, 1)).include('no counter was found')
+      expect(await warningOf('pasted-token', 0)).include('no counter was found')
+      expect(await call(1)).deep.equal([429])
+      const stored = await cluster.database.query(`select name from counter_markers union all
+        select identifier from ratelimiting_metrics where identifier like 'hidden-%'`)
+      expect(JSON.stringify(stored)).not.match(/hidden-|pasted-/)
+
+      expect(await warningOf('row-less-user', 1)).include('no counter was found')
+      expect(await warningOf('row-less-user', 0)).equal(null)
+      const { body: credential } = await cluster.two.askGateway(
+        'GET',
+        '/key-auths/metered',
+        undefined,
+        asWriter,
+      )
+      expect(await warningOf(credential.id, 0)).equal(null)
+      expect(await call(1)).deep.equal([200])
+      await cluster.two.logged(new RegExp(`${credential.id}.*limit usage corrected`))
+      expect(cluster.two.output).not.match(/hidden-|pasted-/)
+    })
+
   it('is corrected only once by several identical concurrent corrections @slow', async () => {
     await addLimit('twice', 'rate-limiting', { policy: 'cluster', year: 9000 })
     await ask('PATCH', 'twice/usage/metered', { spent: 5000 })

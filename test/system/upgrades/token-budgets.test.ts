@@ -1,5 +1,7 @@
 // A budget of 0.7.0 keeps its count through a rolling upgrade and a rollback. Usage can be corrected
-// in a cluster with a node on 0.8.0.
+// in a cluster with a node on 0.8.0 or 0.9.0.
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -100,5 +102,48 @@ describe("a caller's usage in a cluster with a 0.8.0 node @slow", () => {
     expect(await correct(old, 'ai-budget', { spent: 7 })).equal('2/2 7 7')
     expect(await correct(current, 'ai-budget', { spent: 6 })).equal('2/2 6 6')
     expect(await correct(current, 'ai-budget', { periods: { year: { spent: 5 } } })).equal('1/2 5')
+  })
+})
+
+describe("a caller's usage in a cluster with a 0.9.0 node @slow", () => {
+  it('is corrected through either node, and the old node is listed only if it has another Redis', async function () {
+    const program = requireProgram(this, 'redis-server')
+    await using resources = new AsyncDisposableStack()
+    const release = resources.adopt(await checkOutRelease(this, releases['0.9.0']), (made) => made.remove())
+    const startRedis = async (address: string, port?: number) => {
+      const args = (free: number) => ['--port', `${free}`, '--save', '', '--bind', address]
+      const server = resources.adopt(await ServerProcess.start(program, args, port), (made) => made.stop())
+      await until(() => server.output.includes('Ready to accept'))
+      return server.port
+    }
+    const port = await startRedis('127.0.0.2', await startRedis('127.0.0.1'))
+    const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
+    await group.database.query('drop schema public cascade; create schema public')
+    const resolving = async (address: string) => {
+      const hosts_file = join(release.dir, `hosts-${address}`)
+      await writeFile(hosts_file, `${address} redis.test\n`)
+      return { dns: { hosts_file } }
+    }
+    const old = await group.start(await resolving('127.0.0.2'), { checkout: release.dir })
+    const current = await group.start(await resolving('127.0.0.1'))
+    for (const node of [old, current])
+      await until(async () => (await node.ask('GET', '/cluster?status=alive')).body.total === 2)
+    await current.askGateway('POST', '/services', { name: 'shop', url: group.upstream.url })
+    const stores = {
+      postgres: { policy: 'cluster' },
+      shared: { policy: 'redis', redis: { host: '127.0.0.1', port } },
+      separate: { policy: 'redis', redis: { host: 'redis.test', port } },
+    }
+    const outcomes: string[] = []
+    for (const [name, store] of Object.entries(stores)) {
+      await current.askGateway('POST', '/services/shop/routes', { name, paths: [`/${name}`] })
+      const plugin = { name: 'rate-limiting', instance_name: name, config: { year: 5, ...store } }
+      await current.askGateway('POST', `/routes/${name}/plugins`, plugin)
+      const path = `/plugins/${name}/usage/127.0.0.1`
+      await old.askGateway('PATCH', path, { spent: 5 })
+      const { headers } = await current.askGateway('PATCH', path, { spent: 0 })
+      outcomes.push(`${headers.get('x-troop-applied')} ${(await old.call(`/${name}`)).status}`)
+    }
+    expect(outcomes).deep.equal(['2/2 200', '2/2 200', '1/2 429'])
   })
 })

@@ -1,20 +1,69 @@
 import { expect } from 'chai'
-import { chooseCorrector, correctSharedUsage } from '../../../src/features/limit-usage/correction.ts'
+import {
+  chooseCorrector,
+  correctSharedUsage,
+  type NodeUsage,
+} from '../../../src/features/limit-usage/correction.ts'
 
 describe('the correction of a shared count', () => {
+  const usageOf = (spent: number, correctedAt: number[] = []) => ({
+    periods: { day: { limit: 9, spent, reserved: 0, remaining: 9 - spent, resets_at: 0 } },
+    correctedAt,
+    isOutdated: false,
+  })
+  const rounds = {
+    correction: { spent: 0 },
+    hasSingleStore: false,
+    isNameUnverified: false,
+    correct: async () => usageOf(0, [1000]),
+  }
+
   /** @param reads  the nodes that reply to each read */
   function correctWith(...reads: string[][]) {
-    const read = async () => {
+    const queryAllWorkers = async () => {
       const answering = reads.shift()
-      return new Map(
-        ['a', 'b'].map((node) => [
-          node,
-          answering?.includes(node) ? { periods: {}, isOutdated: false } : undefined,
-        ]),
-      )
+      return new Map(['a', 'b'].map((node) => [node, answering?.includes(node) ? usageOf(0) : undefined]))
     }
-    return correctSharedUsage(async () => ({}), read)
+    return correctSharedUsage({ ...rounds, queryAllWorkers })
   }
+
+  it('reports a node with Redis unless it has the correction or the corrected count', async () => {
+    const usages = new Map<string, NodeUsage>([
+      ['corrected, and used since', usageOf(3, [1000])],
+      ['0.9.0 with the same server', usageOf(0)],
+      ['0.9.0 with another server', usageOf(9)],
+      ['no markers', usageOf(9, [0])],
+      ['control plane', { ...usageOf(0), periods: {} }],
+    ])
+    const laggingWith = async (hasSingleStore: boolean) =>
+      (await correctSharedUsage({ ...rounds, hasSingleStore, queryAllWorkers: async () => usages }))?.delivery
+        .lagging
+    expect(await laggingWith(false)).to.deep.equal(['0.9.0 with another server', 'no markers'])
+    expect(await laggingWith(true)).to.deep.equal([])
+  })
+
+  it('is written for an unverified name unless it would change nothing on any node', async () => {
+    const isWritten = async (spent: number, other: ReturnType<typeof usageOf> | undefined) => {
+      let writes = 0
+      const queryAllWorkers = async () => new Map(Object.entries({ one: usageOf(0), other }))
+      const correct = async () => usageOf(writes++)
+      await correctSharedUsage({
+        ...rounds,
+        correction: { spent },
+        isNameUnverified: true,
+        queryAllWorkers,
+        correct,
+      })
+      return writes > 0
+    }
+    expect(await isWritten(0, usageOf(0))).to.equal(false)
+    for (const [spent, other] of [
+      [1, usageOf(0)],
+      [0, usageOf(1)],
+      [0, undefined],
+    ] as const)
+      expect(await isWritten(spent, other)).to.equal(true)
+  })
 
   it('reports no node if all nodes have read the count before and after it', async () => {
     const result = await correctWith(['a', 'b'], ['a', 'b'])
@@ -32,14 +81,13 @@ describe('the correction of a shared count', () => {
   })
 
   it('is delegated to a 0.8.0 node only if that node supports it, and no newer node has the counts', () => {
-    const periods = { day: { limit: 1, spent: 0, reserved: 0, remaining: 1, resets_at: 0 } }
     const usages = new Map([
       ['silent', undefined],
-      ['control plane', { periods: {}, isOutdated: false }],
-      ['old', { periods, isOutdated: true }],
+      ['control plane', { ...usageOf(0), periods: {} }],
+      ['old', { ...usageOf(0), isOutdated: true }],
     ])
     expect(chooseCorrector(usages, { spent: 0 })).to.equal('old')
     expect(chooseCorrector(usages, { periods: { day: { spent: 0 } } })).to.equal(undefined)
-    expect(chooseCorrector(usages.set('new', { periods, isOutdated: false }), { spent: 0 })).to.equal('new')
+    expect(chooseCorrector(usages.set('new', usageOf(0)), { spent: 0 })).to.equal('new')
   })
 })

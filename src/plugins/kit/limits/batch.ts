@@ -111,6 +111,8 @@ export interface CountResult {
   readonly epoch?: number
   /** When the counter was last corrected, or 0. It is missing if a control plane is older than 0.9.0. */
   readonly correctedAt?: number
+  /** True if the store keeps no markers, and so cannot recognize a correction that it already has. */
+  readonly lacksMarkers?: boolean
   /** Only for a request with a `marker`. */
   readonly marker?: NodeMarker
 }
@@ -158,4 +160,9 @@ export function lifetimeOf({ limits, sizes }: Counter): number {
 
 export function counterKey({ table, api, identifier, limits, sizes, slides }: Counter): string {
   return [table, api, identifier, ...limits, sizes, slides].join(' ')
+}
+
+/** Identifies a counter in the store. Configurations with different limits can share it. */
+export function storedKey({ table, api, identifier }: Counter): string {
+  return `${table} ${api} ${identifier}`
 }

@@ -7,6 +7,8 @@ import {
   type PeriodUsages,
   periodName,
   type UsageCorrection,
+  type UsageReport,
+  type UsageRequest,
   windowName,
 } from '../../../model/limit-usage.ts'
 import type { Correction, CounterStore } from '../../api/correcting.ts'
@@ -19,7 +21,8 @@ export interface UsageCounter {
   /** In the order of a `Correction`. Only a period with a limit has a name. `size` orders them by length. */
   readonly periods: readonly { readonly name: string | undefined; readonly size: number }[]
   read(): Promise<PeriodUsages>
-  correct(correction: Correction): void | Promise<void>
+  correct(correction: Correction, at: number | undefined): number | Promise<number>
+  refresh(): Promise<void> | undefined
 }
 
 /**
@@ -28,15 +31,23 @@ export interface UsageCounter {
  */
 export async function reportUsage(
   counters: readonly UsageCounter[],
-  requested: UsageCorrection | undefined,
-): Promise<PeriodUsages | undefined> {
-  const correctAndRead = async (counter: UsageCounter) => {
-    const correction = requested && correctionOf(counter, requested)
-    if (correction) await counter.correct(correction)
+  { correction, correctedAt: repeatedAt, refreshes }: UsageRequest,
+): Promise<UsageReport | undefined> {
+  const corrections = counters.flatMap((counter) => {
+    const change = correction && correctionOf(counter, correction)
+    return change ? { counter, change } : []
+  })
+  const refreshAndRead = async (counter: UsageCounter) => {
+    if (refreshes) await counter.refresh()
     return counter.read()
   }
   try {
-    return Object.assign({}, ...(await Promise.all(counters.map(correctAndRead))))
+    const correctedAt = await Promise.all(
+      corrections.map(({ counter, change }, i) =>
+        counter.correct(change, repeatedAt && (repeatedAt[i] ?? 0)),
+      ),
+    )
+    return { periods: Object.assign({}, ...(await Promise.all(counters.map(refreshAndRead)))), correctedAt }
   } catch (error) {
     if (error instanceof CountersAway) return undefined
     throw error
@@ -79,7 +90,8 @@ export function periodCounter(
       name: request.limits[period] === undefined ? undefined : periodName(period, limitName),
       size,
     })),
-    correct: (correction) => store.correct(exact, correction),
+    correct: (correction, at) => store.correct(exact, correction, at),
+    refresh: () => store.refresh?.(exact),
     async read() {
       const used = await store.read(exact)
       const entries = periods.flatMap((period) => {
@@ -98,7 +110,8 @@ export function windowCounter(store: CounterStore, request: WindowRequest, clock
   const exact = { ...request, ahead: false }
   return {
     periods: request.windows.map(({ seconds }) => ({ name: windowName(seconds), size: seconds })),
-    correct: (correction) => store.correctWindows(exact, correction),
+    correct: (correction, at) => store.correctWindows(exact, correction, at),
+    refresh: () => store.refresh?.(exact),
     async read() {
       const counts = await store.readWindows(exact)
       const entries = request.windows.map(({ seconds, limit }, i) => {

@@ -7,7 +7,7 @@ import { remainingOf, usedOf, type WindowCount, withAdded } from '../../../base/
 import type { Correcting, Correction } from '../../api/correcting.ts'
 import type { Ask, Counting, Tally } from '../../api/host.ts'
 import type { KnownRecordTable, WindowCounting, WindowRequest, WindowResult } from '../../api/shipped.ts'
-import { type Counter, type CountResult, counterKey, noEpoch } from './batch.ts'
+import { type Counter, type CountResult, counterKey, noEpoch, storedKey } from './batch.ts'
 import { CachedCounts } from './cached-counts.ts'
 import { CountSender, type CountSenderOptions } from './count-sender.ts'
 import { CountersAway } from './errors.ts'
@@ -46,6 +46,8 @@ export interface ClusterCountersOptions
    * at other workers. Default: 100.
    */
   readonly collectMs?: number
+  /** Returns all of the worker's instances for the same store, including this one. Default: only this one. */
+  readonly siblings?: () => readonly ClusterCounters[]
 }
 
 export class ClusterCounters implements Counting, WindowCounting, Correcting {
@@ -53,6 +55,7 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
   readonly known: KnownCounts | undefined
   readonly clock: Clock
   readonly #sender: CountSender
+  readonly #siblings: () => readonly ClusterCounters[]
   readonly #cachedMs: number
   readonly #cached = new QuickLRU<string, CachedCounts>({ maxSize: cachedMax })
   /** The store's epoch in the last result. It changes when the store has lost data. */
@@ -60,11 +63,12 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
   /** Numbers the calls of `readAgain`. Only the last one continues. */
   #rereads = 0
 
-  constructor({ collectMs = defaultCollectMs, records, ...options }: ClusterCountersOptions) {
+  constructor({ collectMs = defaultCollectMs, records, siblings, ...options }: ClusterCountersOptions) {
     const { clock } = options
     const storeClock = new StoreClock(clock)
     this.known = records && new KnownCounts(records.table, records.storeName, storeClock)
     this.clock = clock
+    this.#siblings = siblings ?? (() => [this])
     // The next batch has to arrive before the last result is too old.
     this.#cachedMs = Math.max(cachedMsMin, 2 * collectMs)
     this.#sender = new CountSender({
@@ -156,13 +160,22 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
     this.#add(windowCounterOf(request), request, times, at)
   }
 
-  correct(request: Ask, correction: Correction): Promise<void> {
-    return this.#correct(counterOf(request), ({ used }) => correction(used))
+  correct(request: Ask, correction: Correction, at?: number): Promise<number> {
+    return this.#correct(counterOf(request), ({ used }) => correction(used), at)
   }
 
-  correctWindows(request: WindowRequest, correction: Correction): Promise<void> {
+  correctWindows(request: WindowRequest, correction: Correction, at?: number): Promise<number> {
     const counter = windowCounterOf(request)
-    return this.#correct(counter, (result) => correction(windowCountsOf(counter.sizes, result).map(usedOf)))
+    const countsOf = (result: CountResult) => correction(windowCountsOf(counter.sizes, result).map(usedOf))
+    return this.#correct(counter, countsOf, at)
+  }
+
+  async refresh(request: Ask | WindowRequest): Promise<void> {
+    const counter = 'windows' in request ? windowCounterOf(request) : counterOf(request)
+    // This read waits for the batch in flight, whose results would otherwise be cached too late.
+    await this.#sender.call(counterKey(counter), counter, { wants: false })
+    // A sibling may have outdated settings, so its failure must not block corrections.
+    await Promise.allSettled(this.#siblings().flatMap((sibling) => sibling.#readSharing(storedKey(counter))))
   }
 
   /**
@@ -187,17 +200,38 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
   }
 
   /** The store gets values instead of a difference, so a second, equal correction changes nothing. */
-  async #correct(counter: Counter, countsOf: (result: CountResult) => readonly number[]): Promise<void> {
+  async #correct(
+    counter: Counter,
+    countsOf: (result: CountResult) => readonly number[],
+    at: number | undefined,
+  ): Promise<number> {
     const key = counterKey(counter)
     const { result } = await this.#sender.call(key, counter, { wants: false })
     if (result.correctedAt === undefined)
       throw new CountersAway('the control plane is too old for corrections')
-    const corrected = {
-      counts: countsOf(result).map((count) => Math.max(0, count)),
-      epoch: noEpoch,
-      correctedAt: Math.max(Math.floor(this.clock.now()), result.correctedAt + 1),
+    const correctedAt = at ?? Math.max(Math.floor(this.clock.now()), result.correctedAt + 1)
+    let stored: number | undefined = result.correctedAt
+    if (at === undefined || (stored < at && !result.lacksMarkers)) {
+      const counts = countsOf(result).map((count) => Math.max(0, count))
+      const floor = { counts, epoch: noEpoch, correctedAt }
+      stored = (await this.#sender.call(key, counter, { wants: false, floor })).result.correctedAt
     }
-    await this.#sender.call(key, counter, { wants: false, floor: corrected })
+    return stored === correctedAt ? correctedAt : 0
+  }
+
+  /** Reads each counter with this `storedKey` that has a pending count or a recent result. */
+  #readSharing(name: string): Promise<unknown>[] {
+    const now = this.clock.monotonic()
+    const sharing = new Map<string, Counter>()
+    for (const [key, counter] of this.#sender.pendingCounters())
+      if (storedKey(counter) === name) sharing.set(key, counter)
+    for (const [key, cached] of this.#cached)
+      if (cached.ageMs(now) < this.#cachedMs && storedKey(cached.counter) === name)
+        sharing.set(key, cached.counter)
+    return [...sharing].map(([key, counter]) => {
+      this.#cached.delete(key)
+      return this.#sender.call(key, counter, { wants: false })
+    })
   }
 
   #add(counter: Counter, { ahead }: Ask | WindowRequest, times: number, at = this.clock.now()): void {

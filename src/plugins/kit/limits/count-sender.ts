@@ -172,6 +172,10 @@ export class CountSender {
     if (this.#pending.size > pendingCountersMax / 10) this.flushSoon()
   }
 
+  pendingCounters(): Iterable<readonly [key: string, Counter]> {
+    return this.#pending.counters()
+  }
+
   /** Sends the pending counts without collecting further ones, unless the store fails. */
   flushSoon(): void {
     if (!this.#isFailing) queueMicrotask(() => this.#flush())

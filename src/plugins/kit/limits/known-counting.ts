@@ -87,12 +87,16 @@ class KnownCounting implements Counting, WindowCounting, Correcting {
     this.store.addWindows(request, times, at)
   }
 
-  correct(request: Ask, correction: Correction): Promise<void> {
-    return this.store.correct(request, correction)
+  correct(request: Ask, correction: Correction, at?: number): Promise<number> {
+    return this.store.correct(request, correction, at)
   }
 
-  correctWindows(request: WindowRequest, correction: Correction): Promise<void> {
-    return this.store.correctWindows(request, correction)
+  correctWindows(request: WindowRequest, correction: Correction, at?: number): Promise<number> {
+    return this.store.correctWindows(request, correction, at)
+  }
+
+  refresh(request: Ask | WindowRequest): Promise<void> {
+    return this.store.refresh(request)
   }
 
   #take<T extends { counted: boolean }>(counter: Counter, cost: number, steps: DecisionSteps<T>) {

@@ -81,16 +81,20 @@ export class RedisCounters {
       marker: table && new RedisMarker({ prelude, keyPrefix, name, table, clock }),
       onLoss: () => void counters.readAgain(),
     })
-    const counters = new ClusterCounters({
+    const counters: ClusterCounters = new ClusterCounters({
       clock,
       logger,
       pluginCounters,
       count: store.count,
       records: table && { table, storeName },
+      siblings: () =>
+        [...this.#servers.values()].flatMap((server) =>
+          server.storeName === storeName ? server.counters : [],
+        ),
       startTimeout: (onTimeout) => connection.startTimeout(onTimeout),
       ...(syncSeconds > 0 && { collectMs: Math.max(syncMsMin, syncSeconds * 1000) }),
     })
-    return { counters, connection }
+    return { storeName, counters, connection }
   }
 
   /** @param reason  undefined if the connection no longer lacks a command */
@@ -112,6 +116,7 @@ export function redisNameOf({ redis }: RedisConfig): string {
 }
 
 interface RedisServer {
+  readonly storeName: string
   readonly counters: ClusterCounters
   readonly connection: RedisConnection
 }

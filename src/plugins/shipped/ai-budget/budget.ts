@@ -2,7 +2,7 @@
 // known. Counting only afterwards would let any number of simultaneous requests pass.
 import { InFlight } from '../../../base/in-flight.ts'
 import type { PluginRow } from '../../../model/entity-rows.ts'
-import type { PeriodUsages, UsageRequest } from '../../../model/limit-usage.ts'
+import type { UsageReport, UsageRequest } from '../../../model/limit-usage.ts'
 import type { LateReaderSource } from '../../api/late-reader.ts'
 import { type Phases, Refusal } from '../../api/plugin.ts'
 import type { LogRecord, RequestTimes } from '../../api/request.ts'
@@ -123,7 +123,7 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
     request: UsageRequest,
     config: BudgetConfig,
     plugin: PluginRow,
-  ): Promise<PeriodUsages | undefined> {
+  ): Promise<UsageReport | undefined> {
     return handleBudgetUsage(request, config, plugin, this.#counters, this.#host.clock)
   }
 

@@ -2,7 +2,7 @@
 import { windowEndsAt } from '../../../base/calendar.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { PluginRow } from '../../../model/entity-rows.ts'
-import type { PeriodUsages, UsageRequest } from '../../../model/limit-usage.ts'
+import type { PeriodUsages, UsageReport, UsageRequest } from '../../../model/limit-usage.ts'
 import { periodCounter, reportUsage } from '../../kit/limits/caller-usage.ts'
 import { identifierOfCaller } from '../../kit/limits/period-limit.ts'
 import type { PolicyCounters } from '../../kit/limits/policy-counters.ts'
@@ -10,16 +10,16 @@ import { Account, remainingOf } from './account.ts'
 import type { BudgetConfig } from './budget-fields.ts'
 
 export function handleBudgetUsage(
-  { caller, correction }: UsageRequest,
+  request: UsageRequest,
   config: BudgetConfig,
   plugin: PluginRow,
   counters: PolicyCounters,
   clock: Clock,
-): Promise<PeriodUsages | undefined> {
-  const identifier = identifierOfCaller(caller, config)
+): Promise<UsageReport | undefined> {
+  const identifier = identifierOfCaller(request.caller, config)
   const account = new Account(counters, plugin, { ...config, fault_tolerant: false }, identifier)
   const spent = periodCounter(counters.exactOf(config), account.spentCounter, clock)
-  return reportUsage([{ ...spent, read: () => usageOf(account, clock.now()) }], correction)
+  return reportUsage([{ ...spent, read: () => usageOf(account, clock.now()) }], request)
 }
 
 async function usageOf(account: Account, now: number): Promise<PeriodUsages> {

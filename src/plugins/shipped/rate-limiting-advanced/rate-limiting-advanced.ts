@@ -66,7 +66,7 @@ export const rateLimitingAdvanced = defineShippedPlugin({
       },
       callerUsage(request, config, plugin) {
         const counter = { key: callerKey(request, config, plugin), ...rulesOf(config) }
-        return reportUsage([windowCounter(stores.exactOf(config), counter, host.clock)], request.correction)
+        return reportUsage([windowCounter(stores.exactOf(config), counter, host.clock)], request)
       },
       stop: () => stores.stop(),
     }

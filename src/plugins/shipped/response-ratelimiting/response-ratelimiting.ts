@@ -114,17 +114,17 @@ export const responseRatelimiting = defineShippedPlugin({
     })
     return {
       ...phases,
-      callerUsage({ caller, correction }, config, plugin) {
+      callerUsage(request, config, plugin) {
         const store = counters.exactOf(config)
         const namedCounters = namedCountersOf(
           table,
-          { api: counters.scopeOf(plugin, config), identifier: caller },
+          { api: counters.scopeOf(plugin, config), identifier: request.caller },
           config,
         )
         const limits = namedCounters.map(({ name, counter }) =>
           periodCounter(store, counter, host.clock, name),
         )
-        return reportUsage(limits, correction)
+        return reportUsage(limits, request)
       },
     }
   },
