@@ -84,8 +84,8 @@ export class SqliteFile {
   readonly #keys: ReadonlyMap<string, SealingKey>
   readonly #role: 'writer' | 'reader'
   #database: DatabaseSync | undefined
-  /** The inode and modification time of the SQLite file after this connection's last commit. */
-  #knownStats: BigIntStats | undefined
+  /** The stats of the SQLite file and its write-ahead log after this connection's last commit. */
+  #knownStats: readonly (BigIntStats | undefined)[] = []
   /** Cached for the open file. */
   #cachedSealing: CopySealing | undefined
   readonly #statements = new Map<string, StatementSync>()
@@ -117,9 +117,8 @@ export class SqliteFile {
 
   findTampering(): Tampering | undefined {
     if (!this.#database) return undefined
-    const found = statOf(this.path)
-    if (found?.ino !== this.#knownStats?.ino) return 'replaced'
-    return found?.mtimeNs === this.#knownStats?.mtimeNs ? undefined : 'overwritten'
+    const changes = statsOf(this.path).map((found, i) => tamperingOf(found, this.#knownStats[i]))
+    return changes.includes('overwritten') ? 'overwritten' : changes.find(Boolean)
   }
 
   readState(only?: readonly string[]): StoredCopy | undefined {
@@ -170,8 +169,10 @@ export class SqliteFile {
       throw error
     }
     this.#limitWal(database)
-    const written = statOf(this.path)
-    if (written?.ino === this.#knownStats?.ino) this.#knownStats = written
+    const written = statsOf(this.path)
+    this.#knownStats = this.#knownStats.map((known, i) =>
+      written[i]?.ino === known?.ino ? written[i] : known,
+    )
   }
 
   find(...query: CopyQuery): Stamped<readonly string[]> {
@@ -215,7 +216,7 @@ export class SqliteFile {
       // Keys are sorted in temporary files, which belong on the same disk.
       const temporary = `pragma temp_store_directory = '${dirname(this.path).replaceAll("'", "''")}'`
       database.exec(this.#role === 'writer' ? `${temporary}; ${settings}` : readerSettings)
-      this.#knownStats = statOf(this.path)
+      this.#knownStats = statsOf(this.path)
     } catch (error) {
       database.close()
       throw error
@@ -370,8 +371,14 @@ export class SqliteFile {
   }
 }
 
-function statOf(path: string): BigIntStats | undefined {
-  return statSync(path, { bigint: true, throwIfNoEntry: false })
+/** Between two checkpoints, commits change only the write-ahead log, so a backup can differ only there. */
+function statsOf(path: string): (BigIntStats | undefined)[] {
+  return [path, `${path}-wal`].map((file) => statSync(file, { bigint: true, throwIfNoEntry: false }))
+}
+
+function tamperingOf(found: BigIntStats | undefined, known: BigIntStats | undefined): Tampering | undefined {
+  if (found?.ino !== known?.ino) return 'replaced'
+  return found?.mtimeNs === known?.mtimeNs && found?.size === known?.size ? undefined : 'overwritten'
 }
 
 /**

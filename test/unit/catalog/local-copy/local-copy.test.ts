@@ -230,6 +230,32 @@ describe('the local copy', () => {
         expect([copy.status.state, await find('k1'), await find('k2')]).to.deep.equal(['complete', null, 2])
       })
 
+    for (const notice of ['write', 'heartbeat'])
+      it(`fails at the next ${notice} after a backup that differs only in its write-ahead log`, async () => {
+        const { copy, write, find, pass } = await filledNode()
+        const [wal, backup] = [`${path()}-wal`, join(folder, 'backup')]
+        write(create(credential, key(7)))
+        await settle()
+        await copyFile(wal, backup)
+        write(remove(credential, key(1)))
+        await settle()
+        await copyFile(backup, wal)
+        if (notice === 'write') write(create(credential, key(6)))
+        else copy.onHeartbeat()
+        await settle()
+        expect(copy.status).to.include({ state: 'failed', reason: 'the file was deleted or replaced' })
+        await pass(2000)
+        expect([copy.status.state, await find('k1'), await find('k2')]).to.deep.equal(['complete', null, 2])
+      })
+
+    it('fails at the next heartbeat after a deletion of only its write-ahead log', async () => {
+      const { copy } = await filledNode()
+      await rm(`${path()}-wal`)
+      copy.onHeartbeat()
+      await settle()
+      expect(copy.status).to.include({ state: 'failed', reason: 'the file was deleted or replaced' })
+    })
+
     for (const [loss, lose] of Object.entries(losses)) {
       it(`stays correct after ${loss}, fails at the next heartbeat, and is rebuilt`, async () => {
         const { copy, write, find, pass } = await nodeWithBackup()
