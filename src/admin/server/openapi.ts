@@ -122,7 +122,7 @@ const responseHeaders: Readonly<Record<ResponseHeader, { schema: JsonSchema; des
   'X-Troop-Warning': {
     schema: text,
     description:
-      'a value was stored, but is unlikely to work as intended; up to ten, or fewer if the headers ' +
+      'a value was accepted, but is unlikely to work as intended; up to ten, or fewer if the headers ' +
       'would approach 4 KB',
   },
   ETag: { schema: text, description: 'identifies the returned representation of the entity' },

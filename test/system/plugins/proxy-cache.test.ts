@@ -64,4 +64,25 @@ describe('proxy-cache on several nodes', () => {
     for (const url of ['', '/cached/other', 'http://']) expect((await purge(url)).status, url).equal(400)
     expect(await firstStatuses()).deep.equal(['Hit', 'Hit', 'Hit'])
   })
+
+  it('purges every URL, and warns about the parts of the request that it ignores', async () => {
+    const [a, b] = ['url=127.0.0.1/cached/a', 'url=127.0.0.1/cached/b']
+    const read = async (path: string) => (await group.nodes[0]?.call(path))?.headers.get('x-cache-status')
+    const readBoth = async () => `${await read('/cached/a')} ${await read('/cached/b')}`
+    await readBoth()
+    for (const [query, expected, warning, body] of [
+      [`${a}&${b}`, 'Miss Miss', /^$/],
+      [`${a}?fields=*`, 'Miss Hit', /^$/],
+      [`${a}&url=/cached/b`, 'Miss Hit', /^url\[1\]: ignored; expected a host and a path/],
+      ['url=127.0.0.1/cached/*', 'Hit Hit', /^url\[0\]: "\*" is not a wildcard/],
+      [`${a}?page=1&size=2`, 'Miss Hit', /^size: unknown parameter.*percent-encode/],
+      ['uri=127.0.0.1/cached/a', 'Miss Miss', /^uri: unknown parameter.*whole cache/],
+      ['', 'Miss Miss', /^body: .*whole cache/, { url: '127.0.0.1/cached/a' }],
+      ['', 'Miss Miss', /^$/],
+    ] as const) {
+      const { status, headers } = await admin(1, 'DELETE', `/proxy-cache?${query}`, body)
+      expect([status, await readBoth()], query).deep.equal([204, expected])
+      expect(headers.get('x-troop-warning') ?? '', query).match(warning)
+    }
+  })
 })

@@ -3,8 +3,9 @@ import type { RouterContext } from '@koa/router'
 import { TroopError } from '../../../base/errors.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
-import type { AdminHost, AdminReply, AdminResponse, AdminRoute } from '../../../plugins/api/admin.ts'
+import type { AdminHost, AdminRoute } from '../../../plugins/api/admin.ts'
 import { Refusal } from '../../../plugins/api/plugin.ts'
+import type { NodeAdminReply, NodeAdminRequest, NodeAdminResponse } from '../../../plugins/api/shipped.ts'
 import {
   type AdminOperation,
   type JsonSchema,
@@ -16,6 +17,7 @@ import {
 import { setDeliveryHeaders } from '../../server/delivery.ts'
 import { AdminError } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
+import { sendWarnings } from '../../server/warning-header.ts'
 import { readInput } from '../input.ts'
 import { queryOf } from '../listing.ts'
 
@@ -44,7 +46,7 @@ export function routeOfPlugin({ plugin, declared, host }: PluginRoute): AdminOpe
     async handle(ctx) {
       const body = takesBody ? (await readInput(ctx)).input : {}
       try {
-        sendReply(ctx, await declared.handle({ params: ctx.params, query: queryOf(ctx), body }, host))
+        sendReply(ctx, await declared.handle(requestOf(ctx, body), host), host.logger)
       } catch (error) {
         throw error instanceof Refusal ? adminErrorOf(error) : error
       }
@@ -52,18 +54,32 @@ export function routeOfPlugin({ plugin, declared, host }: PluginRoute): AdminOpe
   }
 }
 
-function describe(status: number, response: string | AdminResponse): RouteResponse {
+/** The members of `NodeAdminRequest` are not enumerable, since a custom plugin may serialize its request. */
+function requestOf(ctx: RouterContext, body: JsonObject): NodeAdminRequest {
+  const searchParams = { value: new URLSearchParams(ctx.querystring) }
+  const hasBody = { value: ctx.request.length > 0 || ctx.get('Transfer-Encoding') !== '' }
+  const request = { params: ctx.params, query: queryOf(ctx), body }
+  return Object.defineProperties(request, { searchParams, hasBody }) as NodeAdminRequest
+}
+
+function describe(status: number, response: string | NodeAdminResponse): RouteResponse {
   if (typeof response === 'string') return describe(status, { description: response })
-  const { description, namesNodes, schema = status < 400 ? anyObject : schemaRef('Error') } = response
-  const headers = namesNodes ? (['X-Troop-Applied', 'X-Troop-Lagging'] as const) : []
+  const { description, namesNodes, warns, schema = status < 400 ? anyObject : schemaRef('Error') } = response
+  const delivery = namesNodes ? (['X-Troop-Applied', 'X-Troop-Lagging'] as const) : []
+  const headers = warns ? ([...delivery, 'X-Troop-Warning'] as const) : delivery
   return status === 204 ? { description, headers } : jsonResponse(description, schema, headers)
 }
 
-function sendReply(ctx: RouterContext, { status, body, nodes }: AdminReply): void {
+function sendReply(
+  ctx: RouterContext,
+  { status, body, nodes, warnings }: NodeAdminReply,
+  logger: Logger,
+): void {
   if (nodes) {
     const applied = Object.keys(nodes.answers).length
     setDeliveryHeaders(ctx, { applied, of: applied + nodes.unanswered.length, lagging: nodes.unanswered })
   }
+  if (Array.isArray(warnings)) sendWarnings(ctx, warnings.map(String), logger)
   if (body === undefined) {
     // Koa would send the status text as the body. It sets 204 for null, so the status comes after.
     ctx.body = null

@@ -1,6 +1,6 @@
 // The Admin API routes for cached responses. Reads use this node's cache, and purges apply to all nodes.
-import type { AdminReply, AdminResponse, AdminRoute } from '../../api/admin.ts'
-import type { NodeAdminHost } from '../../api/shipped.ts'
+import type { AdminHost, AdminReply, AdminResponse, AdminRoute } from '../../api/admin.ts'
+import type { NodeAdminHost, NodeAdminReply, NodeAdminRequest, NodeAdminResponse } from '../../api/shipped.ts'
 import { resourcesOfUrl } from './cache-key.ts'
 import { type CachedResponse, isKept, readResponse, showResponse } from './cached-response.ts'
 import { purgeAll } from './purges.ts'
@@ -16,28 +16,47 @@ const stored: AdminResponse = {
   },
 }
 const dropped: AdminResponse = { description: 'Purged on all nodes', namesNodes: true }
+const droppedUrls: NodeAdminResponse = { ...dropped, warns: true }
 
-const noUrl: AdminReply = {
-  status: 400,
-  body: { message: 'url: expected a host and a path, such as https://shop.example/orders/7' },
-}
+const expectedUrl = 'expected a host and a path, such as https://shop.example/orders/7'
 const notFound: AdminReply = { status: 404, body: { message: 'Not found' } }
 
 export const adminRoutes: readonly AdminRoute[] = [
   {
     method: 'delete',
     path: '/proxy-cache',
-    summary: 'Purges all cached responses on all nodes, or those of the URL in the query parameter `url`',
-    responses: { 204: dropped, 400: '`url` is not a URL with a host' },
-    async handle({ query: { url } }, host) {
-      const resources = url === undefined ? undefined : resourcesOfUrl(url.trim())
-      if (resources?.length === 0) return noUrl
-      return { status: 204, nodes: (await purgeAll(host, resources && { resources })).nodes }
-    },
+    summary: 'Purges all cached responses on all nodes, or those of the URL in each query parameter `url`',
+    responses: { 204: droppedUrls, 400: 'The first `url` is not a URL with a host' },
+    handle: purgeUrls,
   },
   ...entryRoutes('/proxy-cache/:key'),
   ...entryRoutes('/proxy-cache/:plugin/caches/:key'),
 ]
+
+/** Released versions accept further parameters and a body, so their errors are only warnings. */
+async function purgeUrls(
+  { searchParams, hasBody }: NodeAdminRequest,
+  host: AdminHost,
+): Promise<NodeAdminReply> {
+  const resourcesByUrl = searchParams.getAll('url').map((url) => resourcesOfUrl(url.trim()))
+  if (resourcesByUrl[0]?.length === 0) return { status: 400, body: { message: `url: ${expectedUrl}` } }
+  const resources = resourcesByUrl.flat()
+  const hint =
+    resources.length > 0
+      ? 'put each URL in a query parameter "url", and percent-encode it'
+      : 'the whole cache was purged, because the query string has no "url"'
+  const unknownNames = [...new Set(searchParams.keys())].filter((name) => name !== 'url')
+  const warnings = [
+    ...resourcesByUrl.flatMap(([resource], i) => {
+      if (resource === undefined) return `url[${i}]: ignored; ${expectedUrl}`
+      return resource.includes('*') ? `url[${i}]: "*" is not a wildcard; only this exact URL was purged` : []
+    }),
+    ...unknownNames.map((name) => `${name}: unknown parameter; ${hint}`),
+    ...(hasBody ? [`body: ignored; ${hint}`] : []),
+  ]
+  const { nodes } = await purgeAll(host, resources.length > 0 ? { resources } : {})
+  return { status: 204, nodes, warnings }
+}
 
 function entryRoutes(path: string): readonly AdminRoute[] {
   const parameters = { plugin: 'id of the plugin', key: 'as in `X-Cache-Key`' }
