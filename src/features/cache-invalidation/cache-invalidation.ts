@@ -13,7 +13,7 @@ export const cacheInvalidation = defineFeature(createInvalidation, [
   counter(
     'incomplete',
     'incomplete_total',
-    'Waits for such invalidations that ended without a node, because it was too slow or has disconnected.',
+    'Such writes, or relayed batches of them, that a registered node did not confirm because it was slow or unreachable.',
   ),
   counter(
     'gaps',
@@ -24,9 +24,15 @@ export const cacheInvalidation = defineFeature(createInvalidation, [
 
 function createInvalidation({ agent: { cluster }, workers, datastore, services, lifecycle }: FeatureNode) {
   const { clock, random } = services
-  const invalidator = new ClusterInvalidator({ cache: workers.responseCache, id: random.uuid(), clock })
   const { links, uplink, sendInvalidations } = datastore
-  workers.invalidate = (hash) => invalidator.publish(hash)
+  const invalidator = new ClusterInvalidator({
+    cache: workers.responseCache,
+    id: random.uuid(),
+    lacksNode: () =>
+      !uplink && cluster.nodeNames().some((name) => name !== cluster.name && !cluster.peer(name)),
+    clock,
+  })
+  workers.invalidate = (hashes) => invalidator.publish(hashes)
   cluster.watchPeers((name) => invalidator.setPeer(name, cluster.peer(name)))
   links?.watch((link, isOpen) => invalidator.setDataPlane(link, isOpen))
   // Another control plane's stream cannot replay missed invalidations, so purge the response cache.

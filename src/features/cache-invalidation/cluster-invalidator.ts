@@ -12,6 +12,8 @@ export interface ClusterInvalidatorDeps {
   readonly cache: Pick<SharedCache, 'outdateHash' | 'advanceEpoch'>
   /** Unique for each run of each node. */
   readonly id: string
+  /** Returns true if a registered node is unreachable. A data plane leaves this to its control plane. */
+  readonly lacksNode: () => boolean
   readonly clock: Clock
 }
 
@@ -60,7 +62,7 @@ export class ClusterInvalidator {
   constructor(deps: ClusterInvalidatorDeps) {
     this.#deps = deps
     this.#toControlPlane = new InvalidationStream(deps.clock)
-    this.#toMesh = new InvalidationStream(deps.clock)
+    this.#toMesh = new InvalidationStream(deps.clock, deps.lacksNode)
     this.#toDataPlanes = new InvalidationStream(deps.clock)
   }
 
@@ -87,13 +89,13 @@ export class ClusterInvalidator {
   }
 
   /**
-   * Sends an invalidation that a worker has applied. Resolves when the response to the write may be sent.
+   * Sends the invalidations of a write, which a worker has applied. Resolves when the response may be sent.
    * Never rejects.
    */
-  async publish(hash: number): Promise<void> {
+  async publish(hashes: readonly number[]): Promise<void> {
     this.counts.sent++
     await this.#waitFor(
-      [this.#toControlPlane, this.#toMesh, this.#toDataPlanes].map((to) => to.append([hash])),
+      [this.#toControlPlane, this.#toMesh, this.#toDataPlanes].map((to) => to.append(hashes)),
     )
   }
 

@@ -55,6 +55,7 @@ const limitMsMax = 1000
 
 export class InvalidationStream {
   readonly #clock: Clock
+  readonly #lacksReceiver: () => boolean
   readonly #receivers = new Map<unknown, Receiver>()
   readonly #waits = new Set<Wait>()
   readonly #log: number[] = []
@@ -66,8 +67,10 @@ export class InvalidationStream {
   /** The shortest timeout of the callers that wait for the next batch. */
   #nextLimitMs = limitMsMax
 
-  constructor(clock: Clock) {
+  /** @param lacksReceiver  returns true if a node that needs the invalidations is not connected */
+  constructor(clock: Clock, lacksReceiver = () => false) {
     this.#clock = clock
+    this.#lacksReceiver = lacksReceiver
   }
 
   /**
@@ -96,7 +99,7 @@ export class InvalidationStream {
     for (const key of this.#receivers.keys()) this.disconnect(key)
   }
 
-  /** Resolves with true once each receiver that keeps up has the hashes, or with false if one misses them. */
+  /** Resolves once each receiver that keeps up has the hashes: with false if a node has not confirmed. */
   append(hashes: readonly number[], limitMs = limitMsMax): Promise<boolean> {
     this.#log.push(...hashes)
     this.#nextLimitMs = Math.min(this.#nextLimitMs, limitMs)
@@ -113,7 +116,7 @@ export class InvalidationStream {
     return this.#start + this.#log.length
   }
 
-  #sendBatch(): Promise<boolean> | true {
+  #sendBatch(): Promise<boolean> | boolean {
     const limitMs = this.#nextLimitMs
     this.#nextBatch = undefined
     this.#nextLimitMs = limitMsMax
@@ -123,16 +126,17 @@ export class InvalidationStream {
     return this.#wait(limitMs)
   }
 
-  #wait(limitMs: number): Promise<boolean> | true {
+  #wait(limitMs: number): Promise<boolean> | boolean {
     const pending = new Set(this.#receivers.values().filter(({ isBehind }) => !isBehind))
-    if (pending.size === 0) return true
+    const isComplete = pending.size === this.#receivers.size && !this.#lacksReceiver()
+    if (pending.size === 0) return isComplete
     return new Promise((resolve) => {
       const finish = () => {
         timer.cancel()
         this.#waits.delete(wait)
         resolve(wait.isComplete)
       }
-      const wait = { end: this.#end, pending, isComplete: true, finish }
+      const wait = { end: this.#end, pending, isComplete, finish }
       const giveUp = () => {
         for (const receiver of pending) this.#giveUp(receiver)
       }

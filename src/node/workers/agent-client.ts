@@ -31,7 +31,7 @@ export interface AgentMethods extends RowWriter {
   /** Requests or releases permits (slots of cluster-wide concurrency limits). */
   orderPermits(orders: readonly PermitOrder[]): void
   /** See `NodeHost.invalidate`. */
-  invalidate(hash: number): Promise<void>
+  invalidate(hashes: readonly number[]): Promise<void>
   log(line: WorkerLogLine): void
 }
 
@@ -71,8 +71,8 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
     onCountLate: (id, failures) => lateListeners.get(id)?.(failures),
     writer: byEntity(agent.forward(['read', 'update', 'insert', 'exchange', 'remove'])),
     orderPermits: (orders) => agent.notify('orderPermits', orders),
-    async invalidate(hash) {
-      const done = agent.call('invalidate', hash).catch(() => undefined)
+    async invalidate(hashes) {
+      const done = agent.call('invalidate', hashes).catch(() => undefined)
       // Waits in two halves, as in invalidation-stream.ts, so that a pause of the process uses up only the
       // first half.
       for (let half = 0; half < 2; half++) await waitAtMost(systemClock, invalidationLimitMs / 2, done)

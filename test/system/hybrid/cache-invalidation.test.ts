@@ -2,12 +2,21 @@
 // checks under load.
 import { expect } from 'chai'
 import { Exposition } from '../../support/node/exposition.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 import { untilCurrent } from '../../support/node/remote-planes.ts'
-import { type CachingCluster, fill, read, startCachingCluster, untilRead, write } from './caching-cluster.ts'
+import { eventually } from '../../support/wait.ts'
+import {
+  type CachingCluster,
+  expectFreshRedirects,
+  fill,
+  read,
+  slowWriteMs,
+  startCachingCluster,
+  untilRead,
+  write,
+} from './caching-cluster.ts'
 import { OrderClients } from './order-clients.ts'
 
-/** A write that takes this long may have given up on a node, which then does not count as keeping up. */
-const slowWriteMs = 500
 const catchUpMs = 3000
 
 describe('proxy-cache with invalidation: cluster, on three nodes and two data planes @slow', () => {
@@ -18,6 +27,26 @@ describe('proxy-cache with invalidation: cluster, on three nodes and two data pl
     cluster = await startCachingCluster(resources)
   })
   after(() => resources.disposeAsync())
+
+  async function incompleteOf(node: NodeProcess): Promise<number> {
+    const metrics = new Exposition((await node.askGateway('GET', '/metrics')).text)
+    return metrics.samples('troop_cache_invalidations_incomplete_total')[0]?.value as number
+  }
+
+  /** Waits until the node counts `expected` of three writes as incomplete. */
+  function untilIncomplete(node: NodeProcess, expected: number): Promise<void> {
+    return eventually(async () => {
+      const before = await incompleteOf(node)
+      for (let count = 0; count < 3; count++) await write(node, '/counted')
+      expect(await incompleteOf(node)).to.equal(before + expected)
+    })
+  }
+
+  it('gives a client that follows a redirect to another node the new response, and counts no miss', async () => {
+    const { all, nodes } = cluster
+    await expectFreshRedirects([nodes.three, nodes.near], all)
+    await untilIncomplete(nodes.three, 0)
+  })
 
   it('gives no client a response that is older than its write, with slow fills in flight', async () => {
     const clients = new OrderClients(cluster.service, cluster.all)
@@ -36,8 +65,7 @@ describe('proxy-cache with invalidation: cluster, on three nodes and two data pl
     paused.signal('SIGSTOP')
     const version = await write(writer, '/paused').finally(() => paused.signal('SIGCONT'))
     await untilRead(paused, '/paused', version)
-    const metrics = new Exposition((await writer.askGateway('GET', '/metrics')).text)
-    expect(metrics.samples('troop_cache_invalidations_incomplete_total')[0]?.value).to.be.at.least(1)
+    expect(await incompleteOf(writer)).to.be.at.least(1)
   })
 
   it('catches up on the invalidations from both sides of a cut link', async () => {
@@ -48,6 +76,7 @@ describe('proxy-cache with invalidation: cluster, on three nodes and two data pl
     wire.cut()
     const [ofNear, ofFar] = [await write(one, '/near'), await write(far, '/far')]
     expect((await read(far, '/near')).version).to.equal(0)
+    await untilIncomplete(three, 3)
     wire.reconnect()
     await untilRead(far, '/near', ofNear)
     await untilRead(three, '/far', ofFar)
@@ -72,6 +101,7 @@ describe('proxy-cache with invalidation: cluster, on three nodes and two data pl
     const { one, three: killed, near: writer } = cluster.nodes
     killed.signal('SIGKILL')
     await write(writer, '/killed')
+    await untilIncomplete(one, 3)
     await killed.revive()
     await untilCurrent(one, cluster.all.length)
     await fill(cluster.all, '/killed')

@@ -12,6 +12,9 @@ import { eventually } from '../../support/wait.ts'
 /** `one` and `two` are the control planes of `near` and `far`. */
 export type NodeName = 'one' | 'two' | 'three' | 'near' | 'far'
 
+/** A write that takes this long may have given up on a node, which then does not count as keeping up. */
+export const slowWriteMs = 500
+
 /** A node or a load balancer. */
 type Entrance = Pick<NodeProcess, 'proxy'>
 
@@ -26,8 +29,12 @@ export class OrderService {
   }
 
   handle(request: IncomingMessage, response: ServerResponse): void {
-    const path = request.url as string
-    if (request.method === 'PUT') this.versions.set(path, (this.versions.get(path) ?? 0) + 1)
+    const path = (request.url as string).replace(/\/cancel$/, '')
+    if (request.method !== 'GET') this.versions.set(path, (this.versions.get(path) ?? 0) + 1)
+    if (request.method === 'POST') {
+      response.writeHead(303, { Location: path }).end()
+      return
+    }
     const body = String(this.versions.get(path) ?? 0)
     const answer = () => response.writeHead(200, { 'Content-Type': 'application/json' }).end(body)
     if (request.headers['x-slow']) this.#slowFills.get(path)?.(answer)
@@ -74,6 +81,21 @@ export async function read({ proxy }: Entrance, path: string, init: RequestInit 
   const text = await response.text()
   expect(response.status, text).to.equal(200)
   return { version: Number(text), isHit: response.headers.get('x-cache-status') === 'Hit' }
+}
+
+/** Cancels an order through each node, and follows the redirect at once through each of `readers`. */
+export async function expectFreshRedirects(writers: readonly NodeProcess[], readers: readonly NodeProcess[]) {
+  let mayLag = false
+  for (const [version, { proxy }] of writers.entries()) {
+    await fill(readers, '/orders/7')
+    const startMs = performance.now()
+    const { headers } = await fetch(`${proxy}/orders/7/cancel`, { method: 'POST', redirect: 'manual' })
+    mayLag ||= performance.now() - startMs >= slowWriteMs
+    const path = String(headers.get('location'))
+    if (mayLag) for (const node of readers) await untilRead(node, path, version + 1)
+    const orders = await Promise.all(readers.map((node) => read(node, path)))
+    expect(orders.map((order) => order.version)).to.deep.equal(readers.map(() => version + 1))
+  }
 }
 
 /** Returns the new version. */

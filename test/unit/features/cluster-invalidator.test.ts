@@ -11,6 +11,7 @@ class Node {
   readonly hashes = new Set<number>()
   purges = 0
   calls = 0
+  lacksNode = false
   /** Each response of this node takes this long. */
   roundTripMs = 0
   /** The calls that wait while the node is paused. */
@@ -23,7 +24,7 @@ class Node {
       advanceEpoch: () => void this.purges++,
     }
     this.#clock = clock
-    this.invalidator = new ClusterInvalidator({ cache, id, clock })
+    this.invalidator = new ClusterInvalidator({ cache, id, clock, lacksNode: () => this.lacksNode })
   }
 
   /** Returns a new connection to this node. */
@@ -113,7 +114,7 @@ describe('invalidations across the cluster', () => {
     const startMs = clock.monotonic()
     let result: { ms: number; lacking: Node[] } | undefined
     node.hashes.add(hash)
-    void node.invalidator.publish(hash).then(() => {
+    void node.invalidator.publish([hash]).then(() => {
       result = { ms: clock.monotonic() - startMs, lacking: all.filter(({ hashes }) => !hashes.has(hash)) }
     })
     await pass(0)
@@ -125,7 +126,7 @@ describe('invalidations across the cluster', () => {
 
   it('still wait for healthy nodes after the writer itself was paused', async () => {
     c.roundTripMs = 200
-    const first = a.invalidator.publish(1)
+    const first = a.invalidator.publish([1])
     await pass(0)
     c.inbox = []
     clock.hold(1200)
@@ -163,8 +164,23 @@ describe('invalidations across the cluster', () => {
       expect([[...node.hashes], purged()]).to.deep.equal([[1, 2], []])
       node.inbox = []
       expect((await write(x, 3)).ms).to.be.within(500, 1000)
-      expect(all.reduce((sum, { invalidator }) => sum + invalidator.counts.incomplete, 0)).to.equal(2)
+      expect(all.reduce((sum, { invalidator }) => sum + invalidator.counts.incomplete, 0)).to.equal(3)
     })
+
+  it('count each write that misses a disconnected node, on the first node of the mesh', async () => {
+    for (const node of [a, b]) node.lacksNode = true
+    await Promise.all([write(a, 1), write(a, 2)])
+    await write(x, 3)
+    a.lacksNode = false
+    await write(a, 4)
+    expect(all.map(({ invalidator }) => invalidator.counts.incomplete)).to.deep.equal([3, 0, 0, 0, 0])
+  })
+
+  it('count each write of a data plane that has no link', async () => {
+    setControlPlane(x, undefined)
+    for (const hash of [1, 2, 3]) await write(x, hash)
+    expect(x.invalidator.counts.incomplete).to.equal(3)
+  })
 
   for (const paused of ['c', 'y'])
     it(`do not stop waiting for the distant node that waits for the paused node ${paused}, with queued batches`, async () => {
@@ -172,7 +188,7 @@ describe('invalidations across the cluster', () => {
       node.inbox = []
       relay.roundTripMs = 100
       for (let hash = 0; hash < 10; hash++) {
-        void writer.invalidator.publish(hash)
+        void writer.invalidator.publish([hash])
         await pass(0)
       }
       await pass(1500)
@@ -185,7 +201,7 @@ describe('invalidations across the cluster', () => {
   it('wait for a distant data plane of the writing node, with queued batches', async () => {
     x.roundTripMs = 400
     for (let hash = 0; hash < 10; hash++) {
-      void a.invalidator.publish(hash)
+      void a.invalidator.publish([hash])
       await pass(0)
     }
     await pass(1500)
@@ -195,7 +211,7 @@ describe('invalidations across the cluster', () => {
   it('purge a paused node that has fallen behind the log', async () => {
     c.inbox = []
     await write(a, 0)
-    await Promise.all(Array.from({ length: logMax }, (_, i) => a.invalidator.publish(i + 1)))
+    await Promise.all(Array.from({ length: logMax }, (_, i) => a.invalidator.publish([i + 1])))
     await write(a, logMax + 1)
     c.resume()
     await pass(500)
@@ -291,7 +307,7 @@ describe('invalidations across the cluster', () => {
 
   it('purge all nodes if a data plane without a link has had more invalidations than it can queue', async () => {
     setControlPlane(x, undefined)
-    await Promise.all(Array.from({ length: logMax + 1 }, (_, i) => x.invalidator.publish(i)))
+    await Promise.all(Array.from({ length: logMax + 1 }, (_, i) => x.invalidator.publish([i])))
     setControlPlane(x, a)
     await pass(300)
     expect(purged()).to.deep.equal(all)

@@ -75,7 +75,7 @@ export function resourcesOfUrl(text: string): string[] {
 }
 
 /** Equivalent spellings are one resource. Merging different resources only costs a cache miss. */
-function resourceAt({ host, path }: Url): string {
+export function resourceAt({ host, path }: Omit<Url, 'query'>): string {
   const normal = normalizePath(path || '/') ?? path
   const plain = normal.includes('%') ? normal.replace(/%[2-7][\da-f]/gi, decodeURIComponent) : normal
   return `${host.endsWith('.') ? host.slice(0, -1) : host}${plain.toLowerCase()}`
@@ -92,7 +92,7 @@ export function varyValueOf({ incoming, headers, clientAddress }: PluginRequest,
 
 type Url = Pick<PluginRequest, 'host' | 'path' | 'query'>
 
-function clientUrlOf({ incoming: { target, headers } }: PluginRequest): Url {
+export function clientUrlOf({ incoming: { target, headers } }: PluginRequest): Url {
   return splitTarget(target, headers.get('host') ?? '')
 }
 

@@ -15,7 +15,7 @@ import {
 } from '../../../model/fields.ts'
 import { smallBodyBytes, uncountedHold } from '../../api/body-hold.ts'
 import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
-import type { PluginRequest } from '../../api/request.ts'
+import type { PluginHeaders, PluginRequest } from '../../api/request.ts'
 import {
   defineShippedPlugin,
   holdBodyOf,
@@ -31,6 +31,7 @@ import { adminRoutes } from './admin-routes.ts'
 import { type Directives, directivesOf, isFresh } from './cache-control.ts'
 import { cacheKeyOf, type KeyConfig, resourceOf, varyValueOf } from './cache-key.ts'
 import { type CachedResponse, isKept, readResponse, showResponse } from './cached-response.ts'
+import { locatedResources } from './located-resources.ts'
 import { notModified } from './not-modified.ts'
 import { queryHandlers } from './purges.ts'
 import {
@@ -296,18 +297,28 @@ function isWrite({ method }: PluginRequest, cached: readonly string[]): boolean 
 
 /**
  * A write that succeeds invalidates the stored responses of its resource (RFC 9111, 4.4). So does a write
- * without a response, since the service may have applied it.
+ * without a response, since the service may have applied it. With `onOtherNodes`, it also invalidates the
+ * URLs in its response headers, both as the service sends them and as plugins rewrite them.
  */
 function watchWrite(request: TypedRequest, cache: SharedCache, onOtherNodes: NodeHost['invalidate']): void {
-  const invalidateResource = () => {
-    const hash = SharedCache.hashOf(resourceOf(request))
-    cache.outdateHash(hash)
-    return onOtherNodes?.(hash)
+  const invalidate = (resources: readonly string[]) => {
+    const hashes = [...new Set(resources)].map(SharedCache.hashOf)
+    for (const hash of hashes) cache.outdateHash(hash)
+    return onOtherNodes?.(hashes)
   }
-  request.onUnanswered = invalidateResource
+  const invalidateTarget = () => invalidate([resourceOf(request)])
+  request.onUnanswered = invalidateTarget
   request.observeResponse({
-    onHead(status) {
-      if (status < 400) request.headDelay = invalidateResource()
+    onHead(status, headers) {
+      if (status >= 400) return
+      const resources = [resourceOf(request), ...(onOtherNodes ? locatedResources(request, headers) : [])]
+      const confirmed = invalidate(resources)
+      if (!confirmed) return
+      const invalidateEdited = (edited: PluginHeaders) => {
+        const added = locatedResources(request, edited).filter((one) => !resources.includes(one))
+        return added.length > 0 ? Promise.all([confirmed, invalidate(added)]) : confirmed
+      }
+      request.delayHead = invalidateEdited
     },
     onData() {},
     onEnd() {},

@@ -1,6 +1,6 @@
 // The response to a write waits until the other nodes have invalidated its URL.
 import { once } from 'node:events'
-import type { ServerResponse } from 'node:http'
+import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { expect } from 'chai'
 import { SharedCache, sharedCacheBuffer } from '../../../../src/base/threads/shared-cache.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
@@ -18,13 +18,19 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
   let cache: SharedCache
   /** Each function releases one response. */
   let acknowledgements: (() => void)[]
+  /** The hashes that were sent to the other nodes. */
+  let published: number[]
 
   beforeEach(async () => {
     releases = new AsyncDisposableStack()
     cache = new SharedCache(sharedCacheBuffer(2 ** 18))
     acknowledgements = []
+    published = []
     upstream = releases.adopt(await new Upstream().start(), (one) => one.stop())
-    const invalidate = () => new Promise<void>((resolve) => acknowledgements.push(resolve))
+    const invalidate = (hashes: readonly number[]) => {
+      published.push(...hashes)
+      return new Promise<void>((resolve) => acknowledgements.push(resolve))
+    }
     gateway = await new TestGateway({ lane: way.lane, responseCache: cache, invalidate }).start()
     releases.defer(() => gateway.stop())
     for (const invalidation of ['cluster', 'node']) {
@@ -110,6 +116,96 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
       await put(written)
       expect(await cacheStatusOf('/node/~ann@shop'), written).to.equal('Miss')
     }
+  })
+
+  /** Expects that a write, whose response has these headers, invalidates its own path and `paths`. */
+  async function expectInvalidated(written: string, headers: OutgoingHttpHeaders, paths: string[]) {
+    published = []
+    acknowledgements = []
+    handleWith((response) => response.writeHead(303, headers).end())
+    const answered = put(written)
+    await until(() => acknowledgements.length === 1)
+    acknowledgements[0]?.()
+    expect((await answered).status).to.equal(303)
+    const hashes = [written, ...paths].map((path) => SharedCache.hashOf(`test${path}`))
+    expect(published, JSON.stringify(headers)).to.have.members(hashes)
+  }
+
+  async function addShop() {
+    const url = `${upstream.url}/v1`
+    const shop = route.forward(gateway, { path: '/shop', url, stripsPath: true })
+    const config = { strategy: 'memory', invalidation: 'cluster' }
+    shop.addPlugin('proxy-cache', await route.complete('proxy-cache', config))
+    return shop
+  }
+
+  it('invalidates the URLs on its host in Location and Content-Location, and no others', async () => {
+    // The references resolve as in RFC 3986, 5.4.
+    const locations: Record<string, string[]> = {
+      '/cluster/7?page=2#top': ['/cluster/7'],
+      '../8': ['/cluster/8'],
+      '.': ['/cluster/7/'],
+      '?done': [],
+      '': [],
+      'https://ann@TEST.:8443/Cluster/%37': ['/cluster/7'],
+      '//test': ['/'],
+      [Buffer.from('/café').toString('latin1')]: ['/café'],
+      '/100%': ['/100%'],
+      'http://other/cluster/7': [],
+      '//test.other/cluster/7': [],
+      'http://test@other/cluster/7': [],
+      'ftp://test/cluster/7': [],
+      'urn:order:7': [],
+      'http://[test/cluster/7': [],
+    }
+    for (const [Location, paths] of Object.entries(locations))
+      await expectInvalidated('/cluster/7/cancel', { Location }, paths)
+    // The gateway passes on only the first `Location`.
+    const repeated = { Location: ['/a', '/dropped'], 'Content-Location': ['/a', '/b,c', '/d'] }
+    await expectInvalidated('/cluster/7/cancel', repeated, ['/a', '/b,c', '/d'])
+  })
+
+  it("translates a Location with the service's own host or path to the client's URL", async () => {
+    await addShop()
+    for (const [written, Location, paths] of [
+      ['/shop/orders', '/v1/orders/7', ['/v1/orders/7', '/shop/orders/7']],
+      ['/shop', `${upstream.url}/v1/7`, ['/v1/7', '/shop/7']],
+      ['/shop/', '/v1', ['/v1', '/shop']],
+      ['/shop/orders', '/shop/orders/7', ['/shop/orders/7']],
+      ['/shop/orders', '/v10/7', ['/v10/7']],
+      ['/cluster', `${upstream.url}/cluster/7`, ['/cluster/7']],
+    ] as const)
+      await expectInvalidated(written, { Location }, [...paths])
+  })
+
+  it('waits for the invalidation of a Location that a plugin has rewritten', async () => {
+    const replace = { headers: ['Location:/cluster/7'], json: ['id:7'] }
+    ;(await addShop()).addPlugin(
+      'response-transformer',
+      await route.complete('response-transformer', { replace }),
+    )
+    await cacheStatusOf('/cluster/7')
+    handleWith((response) => response.writeHead(201, { ...json, Location: 'urn:order:7' }).end('{"id":0}'))
+    let hasAnswer = false
+    const answered = put('/shop').finally(() => {
+      hasAnswer = true
+    })
+    await until(() => published.includes(SharedCache.hashOf('test/cluster/7')))
+    acknowledgements[0]?.()
+    handleWith((response) => response.writeHead(200, json).end('{}'))
+    expect([await cacheStatusOf('/cluster/7'), hasAnswer]).to.deep.equal(['Miss', false])
+    acknowledgements[1]?.()
+    const { headers, body } = await answered
+    expect([headers.location, String(body)]).to.deep.equal(['/cluster/7', '{"id":"7"}'])
+  })
+
+  it('ignores the Location of a rejected write, and with invalidation: node', async () => {
+    await cacheStatusOf('/node/7')
+    for (const [path, status] of Object.entries({ '/cluster': 409, '/node': 201 })) {
+      handleWith((response) => response.writeHead(status, { Location: '/node/7' }).end())
+      await put(path)
+    }
+    expect([await cacheStatusOf('/node/7'), published]).to.deep.equal(['Hit', []])
   })
 
   it('drops only the responses of plugins with cluster invalidation after missed invalidations', async () => {
