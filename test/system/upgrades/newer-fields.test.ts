@@ -58,6 +58,31 @@ for (const isSealed of [false, true])
       await current.askGateway('DELETE', `/plugins/${body.id}`)
     })
 
+    for (const [name, config, switchedOff] of [
+      ['proxy-cache', { strategy: 'memory' }, { invalidation: 'node' }],
+      ['jwt', {}, { upstream_headers_claims: [], upstream_headers_names: [] }],
+    ] as const)
+      it(`lets the old node change and export ${name} once the fields that were switched off are null`, async () => {
+        const { body } = await current.askGateway('POST', '/plugins', {
+          name,
+          config: { ...config, ...switchedOff },
+        })
+        expect(body.config).to.deep.include(switchedOff)
+        const path = `/plugins/${body.id}`
+        expect((await old.askGateway('PATCH', path, { enabled: false })).text).to.include('unknown field')
+
+        const unset = Object.fromEntries(Object.keys(switchedOff).map((field) => [field, null]))
+        expect((await current.askGateway('PATCH', path, { config: unset })).status).to.equal(200)
+        const changed = await old.askGateway('PATCH', path, { enabled: false })
+        expect(changed.status, changed.text).to.equal(200)
+        const files = [
+          { name: 'kong.yml', text: (await old.askGateway('GET', '/config')).body.config as string },
+        ]
+        const applied = await old.askGateway('POST', '/config/apply', { files })
+        expect([applied.status, files[0]?.text.includes(name)], applied.text).to.deep.equal([200, true])
+        await current.askGateway('DELETE', path)
+      })
+
     it('rejects the newer fields until the old node has stopped, which then cannot start while they are set', async () => {
       for (const plugin of newerPlugins)
         expect((await current.askGateway('POST', '/plugins', plugin)).text).to.include('before 0.9.0')

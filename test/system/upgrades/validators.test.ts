@@ -63,8 +63,8 @@ for (const isSealed of [false, true])
       const settings = isSealed ? { keyring_keys: [testKey('a').text] } : {}
       const old = await group.start(settings, { checkout: dir })
       const current = await group.start(settings)
-      const edit = (node: typeof old, name: string, field: string) =>
-        node.askGateway('PATCH', `/plugins/${name}`, { config: { [field]: true } })
+      const edit = (node: typeof old, name: string, field: string, isOn = true) =>
+        node.askGateway('PATCH', `/plugins/${name}`, { config: { [field]: isOn } })
       for (const [name, config] of Object.entries(validatorConfigs({ type: 'array' }))) {
         await current.askGateway('POST', '/plugins', { name, instance_name: name, config })
         expect((await edit(old, name, 'verbose_response')).status).to.equal(200)
@@ -81,5 +81,10 @@ for (const isSealed of [false, true])
       await old.ended()
       for (const [name, field] of uses) expect((await edit(current, name, field)).status).to.equal(200)
       expect(await old.launch().catch(String)).to.include('0.10.0')
+
+      for (const [name, field] of uses) await edit(current, name, field, false)
+      await old.launch()
+      for (const [name] of uses)
+        expect((await edit(old, name, 'verbose_response', false)).status).to.equal(200)
     })
   })
