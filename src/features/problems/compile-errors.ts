@@ -3,9 +3,12 @@
 import { hash } from 'node:crypto'
 import { systemClock } from '../../base/clock.ts'
 import type { JsonObject } from '../../base/json.ts'
-import { needsScan, type ParseMemory } from '../../base/parsing/parse-memory.ts'
+import { needsScan, type ParseMemory, ParseRejected } from '../../base/parsing/parse-memory.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { completeConfig } from '../../proxy/pipeline/stored-config.ts'
+
+/** The wait until a row is checked again after memory has run out. */
+const retryMs = 60_000
 
 export class CompileErrors {
   /**
@@ -16,12 +19,11 @@ export class CompileErrors {
   readonly #memory: ParseMemory
   #queue: Promise<unknown> = Promise.resolve()
 
-  /** @param memory  if it runs out, the next check of the row compiles again */
   constructor(memory?: ParseMemory) {
     this.#memory = memory
   }
 
-  /** @param onFound  called if this call returns nothing, but a later one will return an error */
+  /** @param onFound  called if this call returns nothing, but a later one may return an error */
   find(plugin: ShippedPlugin, stored: JsonObject, onFound: () => void): string | undefined {
     const compile = plugin.schema?.compile
     if (!compile) return undefined
@@ -40,7 +42,10 @@ export class CompileErrors {
         this.#reasons.set(digest, `${error.field}: ${withoutQuotations(error.message)}`)
         onFound()
       })
-      .catch(() => this.#reasons.delete(digest))
+      .catch((error) => {
+        this.#reasons.delete(digest)
+        if (error instanceof ParseRejected && error.isTemporary) systemClock.after(retryMs, onFound)
+      })
     return undefined
   }
 }
