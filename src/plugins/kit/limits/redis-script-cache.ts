@@ -7,7 +7,7 @@ import { isReplyError } from './redis-client.ts'
 const probeScript = 'return 1'
 
 /** The replies of a server that has dropped a script, or whose ACL has changed since the probe. */
-const missingPattern = /^NOSCRIPT\b|^NOPERM\b.*evalsha/i
+const missingPattern = /^(?:ERR )?NOSCRIPT\b|^NOPERM\b.*evalsha/i
 
 /** The server did not recognize a digest, and has run nothing. The next attempt sends the script's text. */
 export class DigestRejected extends Error {}
@@ -31,9 +31,10 @@ export class RedisScriptCache {
     const digest = loaded?.acceptsDigests && loaded.digests.get(script)
     if (digest)
       return client.evalsha(digest, keys.length, ...keys, argument).catch((error) => {
-        if (!isReplyError(error) || !missingPattern.test(describeError(error))) throw error
+        // Any error may be another server's wording for a missing script, so the text is sent again.
         if (this.#loaded.get(client) === loaded) this.#loaded.delete(client)
-        throw new DigestRejected(describeError(error))
+        const reply = isReplyError(error) ? describeError(error) : ''
+        throw missingPattern.test(reply) ? new DigestRejected(reply) : error
       })
     const reply = await client.eval(script, keys.length, ...keys, argument)
     if (keys[0]) this.#record(client, script, keys[0])
