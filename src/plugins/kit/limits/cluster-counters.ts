@@ -36,7 +36,7 @@ const cachedMax = 10_000
 const rereadsMax = 100
 
 export interface ClusterCountersOptions
-  extends Pick<CountSenderOptions, 'count' | 'clock' | 'logger' | 'pluginCounters'> {
+  extends Pick<CountSenderOptions, 'count' | 'clock' | 'logger' | 'pluginCounters' | 'senderBatchesMax'> {
   /** Where the node keeps its records of the store's counters. The name keeps stores apart. */
   readonly records?: { readonly table: KnownRecordTable; readonly storeName: string } | undefined
   /** Default: a call waits for 6 s. */

@@ -17,15 +17,16 @@ import { describeError } from '../../../base/errors.ts'
 import { LogThrottle } from '../../../base/logs/log-throttle.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
 import type { PluginCounters } from '../../api/plugin-counters.ts'
-import type {
-  CountBatch,
-  Counter,
-  CountFailure,
-  CountOutcome,
-  CountRequest,
-  CountResult,
-  LowerBound,
-  Serial,
+import {
+  type CountBatch,
+  type Counter,
+  type CountFailure,
+  type CountOutcome,
+  type CountRequest,
+  type CountResult,
+  type LowerBound,
+  markerUpdatesMax,
+  type Serial,
 } from './batch.ts'
 import { CountersAway } from './errors.ts'
 import type { KnownCounts } from './known-counts.ts'
@@ -68,6 +69,8 @@ export interface CountSenderOptions {
     sentMs: number,
     pending: number,
   ) => void
+  /** A sender's marker is replaced after this many batches. Default: `markerUpdatesMax`. */
+  readonly senderBatchesMax?: number
   readonly known: KnownCounts | undefined
   readonly storeClock: StoreClock
   readonly clock: Clock
@@ -102,7 +105,7 @@ export class CountSender {
   /** Calls that wait for a batch, by the key of their counter. */
   readonly #queue = new Map<string, { readonly counter: Counter; readonly calls: Set<QueuedCall> }>()
   readonly #pending = new PendingCounts()
-  readonly #serials = new Serials<SentEntry>()
+  readonly #serials: Serials<SentEntry>
   /** Calls that are sent and still wait. */
   #awaited = 0
   /** The batches that are in flight and not late. Each resolves when it has ended or is late. */
@@ -118,6 +121,7 @@ export class CountSender {
 
   constructor(options: CountSenderOptions) {
     this.#options = options
+    this.#serials = new Serials(options.senderBatchesMax ?? markerUpdatesMax)
     this.#storeClock = options.storeClock
     this.#logThrottle = new LogThrottle(options.clock)
   }

@@ -87,6 +87,8 @@ export class RedisCounters {
       pluginCounters,
       count: store.count,
       records: table && { table, storeName },
+      // Redis keeps no old versions of a marker.
+      senderBatchesMax: Number.POSITIVE_INFINITY,
       siblings: () =>
         [...this.#servers.values()].flatMap((server) =>
           server.storeName === storeName ? server.counters : [],

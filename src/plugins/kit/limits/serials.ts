@@ -4,7 +4,7 @@
 // sender's requests to arrive in order. So a sender has one batch in flight, and gets no new requests once
 // the outcome of one is unknown.
 import { systemRandom } from '../../../base/random.ts'
-import { markerUpdatesMax, type Serial, serialSeconds } from './batch.ts'
+import { type Serial, serialSeconds } from './batch.ts'
 
 /** Requests that wait to be sent again. They all join one batch. */
 const unconfirmedMax = 1000
@@ -15,11 +15,8 @@ const resendMs = (serialSeconds * 1000) / 2
 export class Sender {
   readonly #id = systemRandom.hex(8)
   #number = 0
-
-  /** True once the sender's marker has had enough updates. */
-  get isExhausted(): boolean {
-    return this.#number >= markerUpdatesMax
-  }
+  /** The batches that it has completed. */
+  batches = 0
 
   next(): Serial {
     return { sender: this.#id, number: ++this.#number }
@@ -28,7 +25,13 @@ export class Sender {
 
 export class Serials<Request extends { readonly firstSentMs: number }> {
   readonly #idle: Sender[] = []
+  readonly #batchesMax: number
   #unconfirmed: Request[] = []
+
+  /** @param batchesMax  a sender is replaced after this many batches */
+  constructor(batchesMax: number) {
+    this.#batchesMax = batchesMax
+  }
 
   /** The number of requests that wait to be sent again. */
   get size(): number {
@@ -42,7 +45,7 @@ export class Serials<Request extends { readonly firstSentMs: number }> {
 
   /** Call it only if the outcome of each of the sender's requests is known. */
   release(sender: Sender): void {
-    if (!sender.isExhausted) this.#idle.push(sender)
+    if (++sender.batches < this.#batchesMax) this.#idle.push(sender)
   }
 
   /** Keeps a request for resending. Returns false if too many are waiting already. */
