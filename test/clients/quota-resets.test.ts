@@ -226,9 +226,52 @@ describe('quotas on real nodes', () => {
       expect(await correct(name, controlPlane, 0)).deep.equal(['3/3', null])
       expect(await statuses(), name).deep.equal([200, 200])
     }
+
+    const path = '/plugins/both-rate-limiting/usage/127.0.0.1'
+    await node.askGateway('PATCH', '/plugins/both-rate-limiting', { config: { month: 6 } })
+    for (let round = 1; round <= 5; round++) {
+      const set = (through: NodeProcess, period: string) =>
+        through.askGateway('PATCH', path, { periods: { [period]: { spent: round } } })
+      const responses = await Promise.all([set(node, 'month'), set(controlPlane, 'year'), set(node, 'year')])
+      expect(responses.map(({ headers }) => headers.get('x-troop-applied'))).deep.equal(['3/3', '3/3', '3/3'])
+      for (const at of [node, dataPlane]) {
+        const { headers } = await at.call('/both-rate-limiting/')
+        const remaining = ['month', 'year'].map((period) => headers.get(`x-ratelimit-remaining-${period}`))
+        expect(remaining, 'after concurrent adjustments').deep.equal([`${5 - round}`, `${5 - round}`])
+      }
+    }
+
     await remote.stop()
     const [applied, lagging] = await correct('rate-limiting', node, 0)
     expect([applied, lagging?.split(',').length]).deep.equal(['2/3', 1])
+  })
+
+  it('are confirmed under traffic by all nodes that share a Redis without markers', async () => {
+    await inRedis((client) =>
+      client.call('ACL', 'SETUSER', 'narrow', 'on', '>s', '~ratelimit:*:year', '+@all'),
+    )
+    const login = { host: '127.0.0.1', port: redis.port, timeout: 20_000, username: 'narrow', password: 's' }
+    const config = { policy: 'redis', year: 1e6, redis: login }
+    await node.askGateway('POST', '/services/shop/routes', { name: 'narrow', paths: ['/narrow/'] })
+    await node.askGateway('POST', '/routes/narrow/plugins', {
+      name: 'rate-limiting',
+      instance_name: 'narrow',
+      config,
+    })
+    let isSending = true
+    const traffic = [node, dataPlane].map(async (at) => {
+      while (isSending) await at.call('/narrow/')
+    })
+    const applied: unknown[] = []
+    for (let i = 0; i < 5; i++) {
+      const { headers } = await controlPlane.askGateway('PATCH', '/plugins/narrow/usage/127.0.0.1', {
+        spent: 0,
+      })
+      applied.push(headers.get('x-troop-applied'))
+    }
+    isSending = false
+    await Promise.all(traffic)
+    expect(applied).deep.equal(Array(5).fill('3/3'))
   })
 
   it('are reset for another configuration that shares the counter and has its own sync_rate', async () => {

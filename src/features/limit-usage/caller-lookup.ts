@@ -29,13 +29,25 @@ const namedRows: Readonly<Record<string, readonly [Table, column: string]>> = {
 /** A longer value may not fit into the index in Postgres. Header values are hashed there. */
 const subjectBytesMax = 2000
 
-type SecretFields = Readonly<Record<string, string>>
+/** The secrets that an operator may mistake for a caller's name, by entity. A hashed one cannot be found. */
+const credentialSecrets: Readonly<Record<string, readonly string[]>> = {
+  keyauth_credentials: ['key'],
+  basicauth_credentials: [],
+  jwt_secrets: ['secret'],
+  hmacauth_credentials: ['secret'],
+  oauth2_credentials: ['client_secret'],
+  oauth2_tokens: ['access_token', 'refresh_token'],
+}
 
-/** The secrets that an operator may mistake for a caller's name, by entity. */
-const indexedSecrets = { keyauth_credentials: 'key', oauth2_tokens: 'access_token' }
+export interface FoundCounter extends Pick<UsageRequest, 'caller' | 'subjects'> {
+  /** True if a name belongs to no row. It could be a secret that no lookup finds. */
+  readonly isNameUnverified: boolean
+}
 
-/** Finding one of these secrets scans its table, so only adjustments look for them. */
-const scannedSecrets = { jwt_secrets: 'secret', hmacauth_credentials: 'secret' }
+interface Subject {
+  readonly value: string
+  readonly isUnverified?: boolean
+}
 
 /** The query has the other parts of a compound identifier, unless the plugin itself determines them. */
 export async function findCounter(
@@ -43,7 +55,7 @@ export async function findCounter(
   lookup: CallerLookup,
   plugin: Row,
   [first, ...others]: readonly [string, ...string[]],
-): Promise<Pick<UsageRequest, 'caller' | 'subjects'>> {
+): Promise<FoundCounter> {
   const { route, service, consumer_group, config } = plugin
   const known: Partial<Row> = {
     route,
@@ -51,59 +63,56 @@ export async function findCounter(
     'consumer-group': consumer_group,
     path: (config as JsonObject).path,
   }
-  const secrets = ctx.method === 'PATCH' ? { ...indexedSecrets, ...scannedSecrets } : indexedSecrets
-  const subjects: Record<string, string> = {}
+  const found = new Map<string, Subject>()
   for (const identifier of others) {
     const name = queryOf(ctx)[identifier] || known[identifier]
     if (!name)
       throw badRequest(
         `This plugin also counts by ${identifier}, so the query parameter ${identifier} is required`,
       )
-    subjects[identifier] = await findSubject(lookup, identifier, String(name), secrets)
+    found.set(identifier, await findSubject(lookup, identifier, String(name)))
   }
-  return { caller: await findSubject(lookup, first, ctx.params.caller as string, secrets), subjects }
-}
-
-/** True if a name is neither an id nor an address. It could be a secret that no lookup finds. */
-export function hasFreeText({ caller, subjects = {} }: UsageRequest): boolean {
-  return [caller, ...Object.values(subjects)].some((name) => !isUuid(name) && !isIP(name))
+  const caller = await findSubject(lookup, first, ctx.params.caller as string)
+  return {
+    caller: caller.value,
+    subjects: Object.fromEntries([...found].map(([identifier, { value }]) => [identifier, value])),
+    isNameUnverified: [caller, ...found.values()].some(({ isUnverified }) => isUnverified),
+  }
 }
 
 /** An unknown id or an address can have a count too, since a request may lack a consumer. */
-async function findSubject(
-  lookup: CallerLookup,
-  identifier: string,
-  name: string,
-  secrets: SecretFields,
-): Promise<string> {
+async function findSubject(lookup: CallerLookup, identifier: string, name: string): Promise<Subject> {
   if (!isStorable(name)) throw notFound()
   // The proxy reads a header as one character for each byte.
-  if (identifier === 'header') return Buffer.from(name).toString('latin1')
+  if (identifier === 'header') return { value: Buffer.from(name).toString('latin1') }
   if (Buffer.byteLength(name) > subjectBytesMax)
     throw badRequest(`${identifier}: expected at most ${subjectBytesMax} bytes`)
-  if (identifier === 'path') return name
+  if (identifier === 'path') return { value: name }
   const named = namedRows[identifier]
   const row = named && (await findRow(lookup.store, ...named, name))
-  if (row) return String(row.id)
+  if (row) return { value: String(row.id) }
   const isCredential = identifier === 'credential'
-  if (isIP(name)) return isCredential ? name : canonicalHost(name)
+  if (isIP(name)) return { value: isCredential ? name : canonicalHost(name) }
+  const id = name.toLowerCase()
   // A credential such as an OpenID Connect user has no row, and its id can be any text.
-  if (!isCredential && !isUuid(name.toLowerCase())) throw notFound()
+  if (!isCredential && !isUuid(id)) throw notFound()
+  if (isUuid(id) && (await hasCredential(lookup, () => ['id'], id))) return { value: id }
   // The store keeps a caller's name in plain text. No request is counted under this digest.
-  if (await isSecret(lookup, name, secrets)) return hash('sha256', `secret ${name}`)
-  return isCredential ? name : name.toLowerCase()
+  if (await hasCredential(lookup, (secrets) => secrets, name))
+    return { value: hash('sha256', `secret ${name}`) }
+  return { value: isCredential ? name : id, isUnverified: true }
 }
 
-async function isSecret(
+/** Some secrets have no index, so looking for them scans their table. */
+async function hasCredential(
   { store, model }: CallerLookup,
-  text: string,
-  secrets: SecretFields,
+  fieldsOf: (secrets: readonly string[]) => readonly string[],
+  value: string,
 ): Promise<boolean> {
-  for (const [name, field] of Object.entries(secrets)) {
+  for (const [name, secrets] of Object.entries(credentialSecrets)) {
     const entity = model.entities.get(name)
-    const row = entity && (await store.read(tableOf(entity), { [field]: text }))
-    // A credential whose key is also its id is counted under that text anyway.
-    if (row) return row.id !== text
+    for (const field of fieldsOf(secrets))
+      if (entity && (await store.read(tableOf(entity), { [field]: value }))) return true
   }
   return false
 }

@@ -3,13 +3,15 @@
 // 1. Every worker writes its pending counts, which would otherwise arrive after the correction.
 // 2. One worker corrects its store, which records the time of the correction.
 // 3. Every worker repeats the correction if its own store lacks that time, and replaces its cached counts.
-import { isDeepStrictEqual } from 'node:util'
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
 import { deliveryOf } from '../../cluster/query-definition.ts'
 import type { PeriodUsages, UsageCorrection, UsageReport } from '../../model/limit-usage.ts'
 
-/** `periods` is empty for a node without a proxy, and `correctedAt` for a node before 0.10.0. */
-export interface NodeUsage extends UsageReport {
+export interface NodeUsage {
+  /** Empty for a node without a proxy. */
+  readonly periods: PeriodUsages
+  /** See `UsageReport`. Absent before 0.10.0. */
+  readonly correctedAt?: readonly number[] | undefined
   /** True for a node on 0.8.0. It queries only one worker, and restores old counts after any reconnection. */
   readonly isOutdated: boolean
 }
@@ -30,7 +32,9 @@ export interface CorrectionRounds {
   /** True to write nothing if a reset finds no count, since the caller's name may be a mistaken secret. */
   readonly isNameUnverified: boolean
   queryAllWorkers(repetition?: Repetition): Promise<NodeUsages>
-  correct(before: NodeUsages): Promise<UsageReport | null | undefined>
+  correct(before: NodeUsages): Promise<Omit<NodeUsage, 'isOutdated'> | null | undefined>
+  /** Returns the nodes that use the same store as the one that `correct` has chosen. */
+  findNodesOfStore(before: NodeUsages): Promise<readonly string[]>
 }
 
 /**
@@ -48,19 +52,19 @@ export async function correctSharedUsage(
     return { periods: usages.find(hasCounts)?.periods ?? {}, delivery: deliveryOf(before), isUnused: true }
   const corrected = await rounds.correct(before)
   if (!corrected) return undefined
-  const after = await rounds.queryAllWorkers({ correction, correctedAt: corrected.correctedAt })
-  const confirm = (node: string, usage: NodeUsage | undefined) =>
-    before.get(node)?.isOutdated === false &&
-    usage?.isOutdated === false &&
-    (hasSingleStore || !hasCounts(usage) || hasCorrection(usage, corrected))
-  const confirmed = new Map([...after].map(([node, usage]) => [node, confirm(node, usage) || undefined]))
-  return { periods: corrected.periods, delivery: deliveryOf(confirmed), isUnused: isUnused(before) }
+  const after = await rounds.queryAllWorkers({ correction, correctedAt: corrected.correctedAt ?? [] })
+  const nodes = [...after.keys()]
+  const current = nodes.filter((node) => [before, after].every((all) => all.get(node)?.isOutdated === false))
+  const uncertain = hasSingleStore ? [] : current.filter((node) => mayLackCorrection(after.get(node)))
+  const sharing = uncertain.length > 0 ? await rounds.findNodesOfStore(before) : []
+  const confirmed = new Set(current).difference(new Set(uncertain).difference(new Set(sharing)))
+  const delivery = deliveryOf(new Map(nodes.map((node) => [node, confirmed.has(node) || undefined])))
+  return { periods: corrected.periods, delivery, isUnused: isUnused(before) }
 }
 
-/** Older nodes and stores without markers report no time, so only equal counts show the correction there. */
-function hasCorrection({ periods, correctedAt }: UsageReport, corrected: UsageReport): boolean {
-  if (correctedAt.length > 0 && !correctedAt.includes(0)) return true
-  return isDeepStrictEqual(spentOf(periods), spentOf(corrected.periods))
+/** A node on 0.9.0 reports no time, and neither does a store without markers. */
+function mayLackCorrection(usage: NodeUsage | undefined): boolean {
+  return hasCounts(usage) && (usage.correctedAt?.includes(0) ?? true)
 }
 
 /**
@@ -68,7 +72,8 @@ function hasCorrection({ periods, correctedAt }: UsageReport, corrected: UsageRe
  * at least its own pending counts.
  */
 export function mergeReports(reports: readonly UsageReport[]): UsageReport {
-  const totalOf = ({ periods }: UsageReport) => spentOf(periods).reduce((sum, spent) => sum + spent, 0)
+  const totalOf = ({ periods }: UsageReport) =>
+    Object.values(periods).reduce((sum, { spent }) => sum + spent, 0)
   const highest = reports.toSorted((a, b) => totalOf(a) - totalOf(b)).at(-1)
   const correctedAt = highest?.correctedAt.map((_, i) =>
     Math.min(...reports.map((report) => report.correctedAt[i] ?? 0)),
@@ -77,13 +82,13 @@ export function mergeReports(reports: readonly UsageReport[]): UsageReport {
 }
 
 /**
- * Returns a node that has reached the counters and understands the correction. A node on 0.8.0 reaches only
- * those of ai-budget, and does not support `periods`.
+ * Returns the newest node that has reached the counters and understands the correction. A node on 0.9.0 does
+ * not report the time for the third round. One on 0.8.0 reaches only ai-budget, and lacks `periods`.
  */
 export function chooseCorrector(usages: NodeUsages, { periods }: UsageCorrection): string | undefined {
-  const find = (isOutdated: boolean) =>
-    [...usages].find(([, usage]) => hasCounts(usage) && usage.isOutdated === isOutdated)?.[0]
-  return find(false) ?? (periods ? undefined : find(true))
+  const find = (fits: (usage: NodeUsage) => unknown) =>
+    [...usages].find(([, usage]) => hasCounts(usage) && fits(usage))?.[0]
+  return find((usage) => usage.correctedAt) ?? find((usage) => !usage.isOutdated) ?? find(() => !periods)
 }
 
 /** True if nodes have read the counter, and none of them has found a count. */
@@ -98,8 +103,4 @@ export function hasCounts(usage: NodeUsage | undefined): usage is NodeUsage {
 
 function isReset({ spent, periods = {} }: UsageCorrection): boolean {
   return !spent && Object.values(periods).every((period) => period.spent === 0)
-}
-
-function spentOf(periods: PeriodUsages): number[] {
-  return Object.values(periods).map(({ spent }) => spent)
 }

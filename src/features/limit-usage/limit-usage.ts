@@ -15,6 +15,7 @@ import {
   mergeReports,
   type NodeUsages,
 } from './correction.ts'
+import { CorrectionLock } from './correction-lock.ts'
 import { type QueryUsage, usageRoutes } from './routes.ts'
 import { periodUsages, usageCorrection } from './schemas.ts'
 
@@ -37,9 +38,9 @@ type UsageParams = z.output<typeof params>
 
 const usageReply = z.union([
   z
-    .object({ periods: periodUsages, correctedAt: correctionTimes.default([]) })
+    .object({ periods: periodUsages, correctedAt: correctionTimes.optional() })
     .transform((report) => ({ ...report, isOutdated: false })),
-  periodUsages.transform((periods) => ({ periods, correctedAt: [], isOutdated: true })),
+  periodUsages.transform((periods) => ({ periods, isOutdated: true })),
 ])
 
 /** The name dates from 0.8.0, which replies only for ai-budget. */
@@ -47,11 +48,15 @@ const usageQuery = new QueryDefinition('token-usage', params, usageReply)
 
 const noCounts: UsageReport = { periods: {}, correctedAt: [] }
 
+/** The caller whose count identifies a store. No header value, path, id or address ends in a space. */
+const probeCaller = 'troop:probe '
+
 /** A correction takes three round trips to the counters. */
 const workerCall = { limitMs: 20_000, act: 'reach the counters' }
 
-export const limitUsage = defineFeature(({ setup, agent, workers }): FeaturePart => {
+export const limitUsage = defineFeature(({ setup, agent, workers, services }): FeaturePart => {
   const { cluster } = agent
+  const lock = new CorrectionLock(cluster, services)
   const hasProxy = servesTraffic(setup.config)
   /** The plugins whose counts a node without a proxy has read itself, and so could restore. */
   const readHere = new Set<string>()
@@ -89,7 +94,19 @@ export const limitUsage = defineFeature(({ setup, agent, workers }): FeaturePart
     return replies.get(node) ?? queryLocallyAsFallback(usageParams)
   }
 
-  const queryUsage: QueryUsage = async (request, { isLocal, hasSingleStore, isNameUnverified }) => {
+  /** Writes a random count to the store, which any version can read back. */
+  const findNodesOfStore = (counter: UsageParams, before: NodeUsages) =>
+    lock.hold(probeCaller, async () => {
+      const probe = { ...counter, caller: probeCaller }
+      const spent = 1 + Math.floor(services.random.fraction() * 2 ** 30)
+      await correct({ ...probe, correction: { spent }, workers: 'one' }, before)
+      const replies = await usageQuery.queryAll(cluster, { ...probe, workers: 'all' })
+      return [...replies].flatMap(([node, usage]) =>
+        Object.values(usage?.periods ?? {}).some((period) => period.spent === spent) ? node : [],
+      )
+    })
+
+  const queryUnlocked: QueryUsage = async (request, { isLocal, hasSingleStore, isNameUnverified }) => {
     const { correction, ...counter } = request
     const usageParams = { ...request, workers: 'one' } as const
     if (isLocal) {
@@ -110,18 +127,26 @@ export const limitUsage = defineFeature(({ setup, agent, workers }): FeaturePart
       queryAllWorkers: (repetition) =>
         usageQuery.queryAll(cluster, { ...counter, repetition, workers: 'all' }),
       correct: (before) => correct(usageParams, before),
+      findNodesOfStore: (before) => findNodesOfStore(counter, before),
     })
     if (!corrected) return undefined
     const { periods, ...outcome } = corrected
     return { usage: { periods }, ...outcome }
   }
 
+  const queryUsage: QueryUsage = (request, limit) =>
+    request.correction
+      ? lock.hold(`caller ${request.caller}`, () => queryUnlocked(request, limit))
+      : queryUnlocked(request, limit)
+
+  const usageAnswers = usageQuery.handleWith(async (usageParams) => {
+    const hasRecords = hasProxy || (usageParams.workers === 'all' && readHere.has(usageParams.plugin))
+    const report = hasRecords ? await queryLocally(usageParams) : noCounts
+    return report && (usageParams.workers ? report : report.periods)
+  })
+
   return {
-    answers: usageQuery.handleWith(async (usageParams) => {
-      const hasRecords = hasProxy || (usageParams.workers === 'all' && readHere.has(usageParams.plugin))
-      const report = hasRecords ? await queryLocally(usageParams) : noCounts
-      return report && (usageParams.workers ? report : report.periods)
-    }),
+    answers: { ...usageAnswers, ...lock.answers },
     routes: ({ store, model, logger }) => usageRoutes({ store, model, logger, queryUsage }),
   }
 })

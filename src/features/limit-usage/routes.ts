@@ -24,7 +24,7 @@ import {
   type UsageRequest,
 } from '../../model/limit-usage.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import { type CallerLookup, findCounter, findRow, hasFreeText } from './caller-lookup.ts'
+import { type CallerLookup, findCounter, findRow } from './caller-lookup.ts'
 import type { CorrectionRounds } from './correction.ts'
 import { type CallerUsage, callerUsage, usageCorrection } from './schemas.ts'
 
@@ -73,7 +73,7 @@ const operation = {
     200: jsonResponse('The usage', callerUsage, ['X-Troop-Applied', 'X-Troop-Lagging', 'X-Troop-Warning']),
     400: 'The request does not identify a counter',
     404: 'The limit or caller was not found',
-    503: 'The counters cannot be reached',
+    503: 'The counters cannot be reached, or other adjustments of the caller take too long',
   },
 }
 
@@ -125,8 +125,7 @@ async function respondWithUsage(
   }
   const isSecret = limit.identifiers.includes('header')
   if (isSecret && isReader(ctx)) throw secretLookupError("a header's value")
-  const counter = await findCounter(ctx, options, plugin, limit.identifiers)
-  const isNameUnverified = limit.identifiers.includes('credential') && hasFreeText(counter)
+  const { isNameUnverified, ...counter } = await findCounter(ctx, options, plugin, limit.identifiers)
   const request = { plugin: String(plugin.id), ...counter, correction }
   const result = await queryUsage(request, { ...limit, isNameUnverified })
   if (!result) throw new AdminError(503, `The counters for this ${noun} cannot be reached`)

@@ -21,8 +21,6 @@ import { type CounterQueue, isRepeatable } from './counter-queue.ts'
 const countersMax = 50_000
 
 interface UsedUp {
-  /** See `counterKey`. */
-  readonly key: string
   readonly result: CountResult
   readonly at: number
   readonly sentMs: number
@@ -31,8 +29,9 @@ interface UsedUp {
 export class UsedUpLimits {
   readonly #count: CounterQueue['count']
   readonly #clock: Clock
-  /** By `storedKey`, so that a correction through any configuration removes the entry. */
   readonly #usedUp = new QuickLRU<string, UsedUp>({ maxSize: countersMax })
+  /** By `storedKey`, since a correction through one configuration also frees the others. */
+  readonly #correctedAt = new QuickLRU<string, number>({ maxSize: countersMax })
 
   constructor(count: CounterQueue['count'], clock: Clock) {
     this.#count = count
@@ -61,20 +60,18 @@ export class UsedUpLimits {
 
   #record(request: CountRequest, result: CountResult, sentMs: number): void {
     const { at = 0, limits } = request
-    const [name, key] = [storedKey(request), counterKey(request)]
-    const known = this.#usedUp.peek(name)
-    if (known && (result.correctedAt ?? 0) > (known.result.correctedAt ?? 0)) this.#usedUp.delete(name)
+    if (result.correctedAt) this.#correctedAt.set(storedKey(request), result.correctedAt)
     // The result of an ended window does not apply to the current one.
     if (limits.some((limit, i) => limit !== null && result.leftMs[i] === 0)) return
-    if (isUsedUp(request, result)) this.#usedUp.set(name, { key, result, at, sentMs })
-    else if (known?.key === key) this.#usedUp.delete(name)
+    if (isUsedUp(request, result)) this.#usedUp.set(counterKey(request), { result, at, sentMs })
+    else this.#usedUp.delete(counterKey(request))
   }
 
   #recall(request: CountRequest): CountResult | undefined {
-    const known = this.#usedUp.get(storedKey(request))
-    if (known?.key !== counterKey(request)) return undefined
+    const known = this.#usedUp.get(counterKey(request))
     // Earlier calls may belong to another window.
-    if ((request.at ?? 0) < known.at) return undefined
+    if (!known || (request.at ?? 0) < known.at) return undefined
+    if ((known.result.correctedAt ?? 0) < (this.#correctedAt.get(storedKey(request)) ?? 0)) return undefined
     const result = resultAfter(request, known.result, this.#clock.monotonic() - known.sentMs)
     return isUsedUp(request, result) ? result : undefined
   }

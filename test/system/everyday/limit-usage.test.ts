@@ -181,9 +181,11 @@ describe("a caller's usage of a rate limit", () => {
     it(`warns about a reset by the wrong name with ${policy} counters, and stores no secret @slow`, async () => {
       const name = `by-key-${policy}`
       const call = await addLimit(name, 'rate-limiting', { policy, year: 1, limit_by: 'credential' })
-      const secrets = [`hidden-key-${policy}`, `hidden-secret-${policy}`] as const
+      const secrets = [`hidden-key-${policy}`, `hidden-secret-${policy}`, `hidden-client-${policy}`] as const
       await cluster.write('POST', '/consumers/metered/key-auth', { key: secrets[0] })
       await cluster.write('POST', '/consumers/metered/jwt', { secret: secrets[1] })
+      await cluster.write('POST', '/consumers/metered/oauth2', { name, client_secret: secrets[2] })
+      for (const secret of secrets) await ask('GET', `${name}/usage/${secret}`)
       const warningOf = async (caller: string, spent: number) => {
         const { status, headers } = await ask('PATCH', `${name}/usage/${caller}`, { spent })
         expect([status, headers.get('x-troop-applied')]).deep.equal([200, '2/2'])
@@ -194,8 +196,9 @@ describe("a caller's usage of a rate limit", () => {
       for (const secret of secrets) expect(await warningOf(secret, 1)).include('no counter was found')
       expect(await warningOf('pasted-token', 0)).include('no counter was found')
       expect(await call(1)).deep.equal([429])
+      // Reading a name that no lookup finds leaves a row, but one that has already expired.
       const stored = await cluster.database.query(`select name from counter_markers union all
-        select identifier from ratelimiting_metrics where identifier like 'hidden-%'`)
+        select identifier from ratelimiting_metrics where identifier like 'hidden-%' or expires_at > now()`)
       expect(JSON.stringify(stored)).not.match(/hidden-|pasted-/)
 
       expect(await warningOf('row-less-user', 1)).include('no counter was found')

@@ -6,7 +6,7 @@ import {
 } from '../../../src/features/limit-usage/correction.ts'
 
 describe('the correction of a shared count', () => {
-  const usageOf = (spent: number, correctedAt: number[] = []) => ({
+  const usageOf = (spent: number, correctedAt?: number[]) => ({
     periods: { day: { limit: 9, spent, reserved: 0, remaining: 9 - spent, resets_at: 0 } },
     correctedAt,
     isOutdated: false,
@@ -16,6 +16,7 @@ describe('the correction of a shared count', () => {
     hasSingleStore: false,
     isNameUnverified: false,
     correct: async () => usageOf(0, [1000]),
+    findNodesOfStore: async () => ['a', 'b', '0.9.0 with the same server'],
   }
 
   /** @param reads  the nodes that reply to each read */
@@ -27,11 +28,11 @@ describe('the correction of a shared count', () => {
     return correctSharedUsage({ ...rounds, queryAllWorkers })
   }
 
-  it('reports a node with Redis unless it has the correction or the corrected count', async () => {
+  it('reports a node with Redis unless it has the correction or uses the corrected server', async () => {
     const usages = new Map<string, NodeUsage>([
       ['corrected, and used since', usageOf(3, [1000])],
-      ['0.9.0 with the same server', usageOf(0)],
-      ['0.9.0 with another server', usageOf(9)],
+      ['0.9.0 with the same server', usageOf(3)],
+      ['0.9.0 with another server', usageOf(0)],
       ['no markers', usageOf(9, [0])],
       ['control plane', { ...usageOf(0), periods: {} }],
     ])
@@ -89,5 +90,6 @@ describe('the correction of a shared count', () => {
     expect(chooseCorrector(usages, { spent: 0 })).to.equal('old')
     expect(chooseCorrector(usages, { periods: { day: { spent: 0 } } })).to.equal(undefined)
     expect(chooseCorrector(usages.set('new', usageOf(0)), { spent: 0 })).to.equal('new')
+    expect(chooseCorrector(usages.set('newest', usageOf(0, [])), { spent: 0 })).to.equal('newest')
   })
 })

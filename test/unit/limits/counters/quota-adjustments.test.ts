@@ -137,6 +137,7 @@ async function expectAdjusted(run: Run) {
         hasSingleStore: path !== 'redis',
         isNameUnverified: false,
         queryAllWorkers,
+        findNodesOfStore: async () => [],
         correct: () => pick(pick(nodes).workers).report({ correction }),
       }),
     )
