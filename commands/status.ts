@@ -2,6 +2,7 @@ import { codeOf, describeError } from '../src/base/errors.ts'
 import { describeCopy, describeDatastore, describeFreshness } from '../src/cli/copy-descriptions.ts'
 import { sponsorDetails, statusReport, viewNode } from '../src/cli/node-report.ts'
 import { isTerminal } from '../src/cli/printer.ts'
+import { describeJump } from '../src/cli/requests/jump-lines.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import type { NodeStatus } from '../src/node/control/control.ts'
 import type { NodeClient } from '../src/node/host/node-client.ts'
@@ -24,7 +25,7 @@ export class Status extends TroopCommand {
   static override description =
     'The state is running, waiting (for Postgres at startup), stopped, elsewhere (in another container) ' +
     'or degraded (not serving, or serving after a start from the local copy). Exits with code 0 only if ' +
-    'the node is serving traffic.'
+    'the node is serving traffic. Also lists problems, and routes whose rejections have jumped.'
   static override flags = { config: configFlag, json: jsonFlag }
 
   override async run(): Promise<void> {
@@ -70,6 +71,7 @@ export class Status extends TroopCommand {
   #printProblems(status: NodeStatus): void {
     for (const { message, hint } of listProblems(status))
       if (message !== undefined) this.printer.line('warn', message, hint === undefined ? [] : [hint])
+    for (const jump of status.rejectionJumps ?? []) this.printer.line('info', ...describeJump(jump))
   }
 
   #print(nodeState: Exclude<State, { state: 'waiting' }>): void {

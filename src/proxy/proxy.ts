@@ -53,6 +53,7 @@ import type { FailureLog } from './stats/failure-log.ts'
 import type { OpenCounts } from './stats/open-counts.ts'
 import { ProxyCounters } from './stats/proxy-counters.ts'
 import { RecentRejections } from './stats/recent-rejections.ts'
+import type { RejectionCounts } from './stats/rejection-counts.ts'
 import { RequestWatches } from './stats/request-watches.ts'
 import { forEachKind, SubjectCounters, type SubjectKind } from './stats/subject-counters.ts'
 import { BusiestCounts } from './stats/traffic-counts.ts'
@@ -115,6 +116,7 @@ export interface ProxyOptions {
   readonly fairShare: FairShare | undefined
   /** Default: objects that no one else reads. */
   readonly routeCounts?: BusiestCounts
+  readonly rejectionCounts?: RejectionCounts
   readonly targetCounts?: BusiestCounts<number>
   readonly refusals?: RecentRejections
   readonly watches?: RequestWatches
@@ -258,6 +260,7 @@ export function createProxy(options: ProxyOptions): Gateway {
     counters,
     subjects,
     routeCounts: options.routeCounts ?? new BusiestCounts(),
+    rejectionCounts: options.rejectionCounts,
     targetCounts: options.targetCounts ?? new BusiestCounts(),
     refusals: options.refusals ?? new RecentRejections(),
     watches: options.watches ?? new RequestWatches(),

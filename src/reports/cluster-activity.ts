@@ -132,13 +132,49 @@ export const traffic = fromAllNodes.extend({
 })
 export type Traffic = z.infer<typeof traffic>
 
-const routeTraffic = recentTraffic.extend({ id: text })
+const routeTraffic = recentTraffic.extend({
+  id: text,
+  service: textOrNull.describe("the id of the route's service"),
+  rejections: z
+    .object({ count, requests: count })
+    .describe('how many requests the gateway rejected with 4xx; both numbers omit nodes before 0.10.0'),
+})
 export type RouteTraffic = z.infer<typeof routeTraffic>
 
 export const routeTrafficList = fromAllNodes.extend({
   data: listOf(routeTraffic).describe('routes with errors first, then the busiest'),
 })
 export type RouteTrafficList = z.infer<typeof routeTrafficList>
+
+const precedingChange = z.object({
+  position: count.describe('the change number, as `troop undo` takes it'),
+  at: time,
+  actor: textOrNull,
+  entity: text,
+  operation: text,
+})
+export type PrecedingChange = z.infer<typeof precedingChange>
+
+const rejectedShare = z
+  .object({ count, requests: count })
+  .describe('the rejections, and their sum with the accepted requests')
+
+export const rejectionJump = z.object({
+  route: z.object({ id: text, name: textOrNull }),
+  plugin: textOrNull.describe('null if the gateway itself rejects the requests'),
+  since: time,
+  before: rejectedShare,
+  after: rejectedShare,
+  change: precedingChange
+    .nullable()
+    .describe('the last related change before the jump; null if none was found, or the log cannot be read'),
+})
+export type RejectionJump = z.infer<typeof rejectionJump>
+
+export const rejectionJumpList = fromAllNodes.extend({
+  data: listOf(rejectionJump).describe('largest first'),
+})
+export type RejectionJumpList = z.infer<typeof rejectionJumpList>
 
 const countUnlessZero = count.exactOptional()
 

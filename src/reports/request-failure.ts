@@ -69,6 +69,15 @@ export function violationOf({ operation, violation }: Violation): string | undef
   return operation ? `${operation}: ${violation}` : violation
 }
 
+/** Returns the details of a rejection, such as `Invalid signature`, if there are any. */
+export function detailOf(record: RequestRecord): string | undefined {
+  const { plugin, status, reason, client, denial } = record
+  if (record.violation || reason !== null) return violationOf(record)
+  if (plugin === 'acl') return status === 403 ? 'Not in an allowed group, or in a denied one' : undefined
+  if (plugin === 'ip-restriction') return `The address ${client} is not allowed`
+  return plugin && status === 429 ? 'A limit is used up' : denial
+}
+
 /** Returns a sentence about the likely cause; it is empty if there is nothing to add. */
 export function adviceFor({ reason }: RequestFailure): string {
   if (reason === null || reason in gatewayFailures) return ''

@@ -14,6 +14,7 @@ export interface FilteredRequest
   readonly route: Owner
   readonly service: Owner
   readonly consumer: Owner
+  readonly claimed_consumer?: string | undefined
   readonly violation?: string | undefined
 }
 
@@ -22,7 +23,8 @@ export function matchesFilter(filter: RequestFilter, request: FilteredRequest): 
   return (
     isAmong(filter.route, request.route) &&
     isAmong(filter.service, request.service) &&
-    isAmong(filter.consumer, request.consumer) &&
+    (isAmong(filter.consumer, request.consumer) ||
+      (filter.withClaimed === true && isAmong(filter.consumer, { id: request.claimed_consumer }))) &&
     (status === undefined || (request.status >= status[0] && request.status <= status[1])) &&
     (slowerThanMs === undefined || (request.duration_ms ?? 0) > slowerThanMs) &&
     (isInvalid === undefined || isInvalid === (request.violation !== undefined)) &&

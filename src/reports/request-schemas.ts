@@ -43,6 +43,14 @@ export const requestRecord = z.object({
   operation: text
     .exactOptional()
     .describe('with `violation`: the OpenAPI operation, such as `POST /payments/{id}`'),
+  denial: text
+    .exactOptional()
+    .describe('the message with which an authentication plugin rejected the request'),
+  claimed_consumer: text
+    .exactOptional()
+    .describe(
+      'the id of the consumer that an invalid credential refers to; anyone may have sent the request',
+    ),
   client: textOrNull,
   attempts: integerOrNull,
   position: integerOrNull.describe('the change number at which the request was matched'),
@@ -67,6 +75,8 @@ export const requestFilter = z.object({
   route: ids,
   service: ids,
   consumer: ids,
+  /** True if `consumer` also matches `claimed_consumer`. */
+  withClaimed: z.boolean().optional(),
   client: z.string().optional(),
   /** A prefix of the path, in the form of `encodedPath`. */
   path: z.string().optional(),

@@ -27,3 +27,20 @@ export const errorShareMax = 0.01
 export function hasManyErrors({ errors, requests }: Record<'errors' | 'requests', number>): boolean {
   return errors > requests * errorShareMax
 }
+
+/** How many of some requests the gateway has rejected. */
+export type Rejected = Readonly<Record<'count' | 'requests', number>>
+
+/** Adds up the rejections of routes, by route or by service. */
+export function sumRejections(
+  routes: readonly { readonly id: string; readonly service: string | null; readonly rejections: Rejected }[],
+  by: 'id' | 'service',
+): Map<string, Rejected> {
+  const sums = new Map<string, Rejected>()
+  for (const { [by]: id, rejections } of routes) {
+    if (id === null) continue
+    const { count = 0, requests = 0 } = sums.get(id) ?? {}
+    sums.set(id, { count: count + rejections.count, requests: requests + rejections.requests })
+  }
+  return sums
+}

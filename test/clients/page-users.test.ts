@@ -139,7 +139,13 @@ describe('Admin UI with users', () => {
     await ofReader.getByText('year: 0 of 9 left').waitFor()
     await ofReader.getByText('year: 5,000 of 5,000 left').waitFor()
     await ofReader.getByText('× The counters for this plugin cannot be reached.').waitFor()
-    expect(await ofReader.getByRole('link').allInnerTexts()).to.deep.equal(['own', 'tokens', 'unreachable'])
+    await ofReader.getByText('Counted by ip').waitFor()
+    expect(await ofReader.getByRole('link').allInnerTexts()).to.deep.equal([
+      'own',
+      'by-address',
+      'tokens',
+      'unreachable',
+    ])
     expect(await button(ofReader, 'Reset').count()).to.equal(0)
 
     const page = await cluster.open('/consumers/metered')

@@ -4,6 +4,8 @@ import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../../base/stamp.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import { type LoggedChange, pageLimits } from '../../event-log/event-pages.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import type { PrecedingChange } from '../../reports/cluster-activity.ts'
 import { type ChangeHead, type ChangeLog, eventColumns, headOf, lastOfEvent } from './change-log.ts'
 
 export interface ChangeSearch {
@@ -160,6 +162,46 @@ export async function findNewest(
     if (row) return log.parse(row)
   }
   return undefined
+}
+
+/** The rejections of one plugin on one route, and the part of the log in which their cause may lie. */
+export interface RejectionOrigin {
+  readonly route: string
+  readonly service: string | null
+  readonly plugin: string | null
+  readonly consumer: string | null
+  readonly sinceMs: number
+  readonly until: Position
+}
+
+/**
+ * Returns the last change to the route, to the plugin where it applies to the route, or to the consumer and
+ * its credentials. The route's creation does not count, since the route accepted requests after it.
+ */
+export async function findPrecedingChange(
+  log: ChangeLog,
+  { route, service, plugin, consumer, sinceMs, until }: RejectionOrigin,
+): Promise<PrecedingChange | undefined> {
+  const after = Math.max(until - pageLimits.searchedMax, (await log.positionAt(sinceMs)) ?? 0)
+  // The subject index lacks the name of a plugin that has an instance name, so the bodies are searched.
+  const mentions = [route, plugin, consumer].map((subject) => sql`strpos(body, ${subject}) > 0`)
+  const condition = sql`${isWithin({ after, until })} and (${sql.join(mentions, sql` or `)})`
+  const isFor = (column: string, id: string | null) =>
+    sql`coalesce(image ->> ${column} = ${id}, image ->> ${column} is null)`
+  const [found] = await log.select<PrecedingChange & { isCreation: boolean }>(sql`
+      select ${lastOfEvent} as position, (change ->> 'at')::bigint as at, change ->> 'actor' as actor,
+        change ->> 'entity' as entity, change ->> 'operation' as operation, "isCreation"
+      from (select position, first, body::jsonb as change from events where ${condition} offset 0) event,
+        lateral (values (change -> 'old'), (change -> 'new')) images(image),
+        lateral (select image ->> 'id' = ${route} and change ->> 'operation' = 'create' as "isCreation") flags
+      where case when change ->> 'entity' = ${gatewayTables.plugins.name}
+        then image ->> 'name' = ${plugin} and ${isFor('route', route)} and ${isFor('service', service)}
+          and ${isFor('consumer', consumer)}
+        else image ->> 'id' in (${route}, ${consumer}) or image ->> 'consumer' = ${consumer} end
+      order by first desc, "isCreation" desc, event.position limit 1`)
+  if (!found || found.isCreation) return undefined
+  const { isCreation: _, ...change } = found
+  return change
 }
 
 /** Returns the actors of the entire log whose name contains `part`, case-insensitive. */

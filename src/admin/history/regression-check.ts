@@ -230,13 +230,19 @@ function risesIn(sides: Sides, route: TouchedRoute | null): RouteRise[] {
   if (!hasEnough(sides)) return []
   return sides.kinds.flatMap((kind) => {
     const [before, after] = [baselineShareOf(kind, sides.before), shareOf(kind, sides.after)]
+    if (riseStrength(kind, before, after) === 0) return []
     const rise = fractionOf(after) - fractionOf(before)
-    const isLarge = rise >= Math.max(minRise[kind], Math.min(fractionOf(before), largeRise))
-    if (!isLarge || !hasRisen(before, after)) return []
     // A request that waits may still be served, and a canary without a target may still be starting.
     const isFinal = kind === 'errors' || kind === 'refusals'
     return [{ kind, route, before, after, isSevere: isFinal && rise >= severeRise }]
   })
+}
+
+/** Returns the G value of a rise that is both large and statistically significant, and otherwise 0. */
+export function riseStrength(kind: FailureKind, before: Share, after: Share): number {
+  const rise = fractionOf(after) - fractionOf(before)
+  const isLarge = rise >= Math.max(minRise[kind], Math.min(fractionOf(before), largeRise))
+  return isLarge && before.requests >= minRequests ? significanceOf(before, after) : 0
 }
 
 /** Open requests count too. Otherwise the few streams that fail would be all that a short watch sees. */
@@ -268,7 +274,7 @@ function unroutedRises(comparison: Comparison): Rise[] {
   const [earlier, later] = [unroutedIn(before), unroutedIn(after)]
   const perSecond = gStatistic([earlier.count, before.seconds], [later.count, after.seconds])
   const lost = lostRequests(comparison)
-  if (lost === 0 || perSecond < minGStatistic || !hasRisen(earlier, later)) return []
+  if (lost === 0 || perSecond < minGStatistic || significanceOf(earlier, later) === 0) return []
   const gained = later.count - (earlier.count * after.seconds) / before.seconds
   if (gained < lost * minRise.refusals) return []
   const isSevere = gained >= lost * severeRise
@@ -294,19 +300,22 @@ function lostRequests({ routes, before, after }: Comparison): number {
   return losses.reduce((sum, lost) => sum + lost, 0)
 }
 
-function fractionOf({ count, requests }: Share): number {
+export function fractionOf({ count, requests }: Share): number {
   return count / requests
 }
 
-/** The G-test of two shares (Sokal and Rohlf, Biometry, chapter 17). It holds for small counts, too. */
-function hasRisen(before: Share, after: Share): boolean {
-  if (after.count < minRequests) return false
+/**
+ * The G-test of two shares (Sokal and Rohlf, Biometry, chapter 17). It holds for small counts, too.
+ * @returns  0 unless the share has risen significantly
+ */
+function significanceOf(before: Share, after: Share): number {
+  if (after.count < minRequests) return 0
   const hits = gStatistic([before.count, before.requests], [after.count, after.requests])
   const others = gStatistic(
     [after.requests - after.count, after.requests],
     [before.requests - before.count, before.requests],
   )
-  return hits + others >= minGStatistic
+  return hits + others >= minGStatistic ? hits + others : 0
 }
 
 /** A count, and the number of seconds or requests in which it was reached. */

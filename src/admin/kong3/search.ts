@@ -8,6 +8,7 @@ import { invalidOption } from '../../model/errors.ts'
 import type { Entity } from '../../model/schema.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
+import { sumRejections } from '../../reports/traffic-terms.ts'
 import type { ActivityView } from '../server/activity-view.ts'
 import { count, type Parameter, queryParameter, text } from '../server/admin-operation.ts'
 import { parseWords } from '../server/parameters.ts'
@@ -18,7 +19,7 @@ export const searchParameters: readonly Parameter[] = [
   queryParameter('search', 'words that names, hosts, paths or tags must contain; adds `total`', text),
   queryParameter(
     'sort',
-    'the field to sort by, prefixed with `-` for descending order; routes also accept `traffic`',
+    'the field to sort by, prefixed with `-` for descending order; routes also accept `traffic`, and routes and services `rejected`',
     text,
   ),
   queryParameter(
@@ -31,7 +32,15 @@ export const searchParameters: readonly Parameter[] = [
     'with `search` or `sort`: only routes whose error rate exceeds this percentage',
     count,
   ),
+  queryParameter(
+    'rejected',
+    'with `search` or `sort`: only routes or services whose share of rejected requests exceeds this percentage',
+    count,
+  ),
 ]
+
+const percentage = /^\d+(\.\d+)?$/
+const address = /^(?:(\w+):\/\/)?(?:\[([^\]]+)\]|([^:/]+))(?::(\d*))?(\/.*)?$/
 
 /** The fields that can serve as a row's name, in order of preference. */
 const namingFields = ['name', 'username', 'target', 'group', 'custom_id', 'instance_name']
@@ -80,33 +89,56 @@ export async function parseSearch(
   activity: Pick<ActivityView, 'routeTraffic'>,
 ): Promise<Omit<SearchRequest, 'where' | 'tags' | 'size'>> {
   const query = queryOf(ctx)
-  const { search = '', sort = '', offset = '0', errors } = query
+  const { search = '', sort = '', offset = '0', errors, rejected } = query
   if (!isStorable(search)) rejectWith(invalidOption('search', 'must not contain NUL'))
   if (!/^\d{1,15}$/.test(offset))
     rejectWith(invalidOption('offset', 'must be a number when used with search or sort'))
   const isRoutes = entity.name === 'routes'
   const byTraffic = isRoutes && sort === 'traffic'
+  const hasRejections = isRoutes || entity.name === 'services'
+  const byRejected = hasRejections && sort === 'rejected'
+  const words = parseWords(search)
   const request = {
-    words: parseWords(search),
+    words,
+    wordParts: new Map(words.map((word) => [word, splitAddress(entity, word)])),
     columns: searchedFields
       .concat(extraSearchedFields[entity.name] ?? [])
       .filter((name) => name in entity.fields),
     related: relatedRows[entity.name] ?? [],
     oneOf: parseIdFilters(entity, query),
-    sort: parseSort(entity, byTraffic ? '' : sort),
+    sort: parseSort(entity, byTraffic || byRejected ? '' : sort),
     skipped: Number(offset),
   }
-  if (errors !== undefined && !(isRoutes && /^\d+(\.\d+)?$/.test(errors)))
+  if (errors !== undefined && !(isRoutes && percentage.test(errors)))
     rejectWith(invalidOption('errors', 'must be a number, and applies only to routes'))
-  if (!byTraffic && errors === undefined) return request
+  if (rejected !== undefined && !(hasRejections && percentage.test(rejected)))
+    rejectWith(invalidOption('rejected', 'must be a number, and applies only to routes and services'))
+  if (!byTraffic && !byRejected && (errors ?? rejected) === undefined) return request
   const { data } = await activity.routeTraffic()
   const failing = data.filter((route) => (100 * route.errors) / route.requests > Number(errors))
-  const ids = failing.map(({ id }) => id).filter((id) => request.oneOf.id?.includes(id) ?? true)
+  const rejecting = [...sumRejections(data, isRoutes ? 'id' : 'service')]
+    .map(([id, { count, requests }]) => ({ id, percent: (100 * count) / requests }))
+    .filter(({ percent }) => percent > Number(rejected ?? 0))
+    .sort((one, other) => other.percent - one.percent)
+  const ids = [...(errors ? [failing] : []), ...(rejected ? [rejecting] : [])].reduce(
+    (chosen, rows) => rows.map(({ id }) => id).filter((id) => chosen?.includes(id) ?? true),
+    request.oneOf.id,
+  )
   return {
     ...request,
-    ...(byTraffic && { ranked: data.map(({ id }) => id) }),
-    ...(errors !== undefined && { oneOf: { ...request.oneOf, id: ids } }),
+    ...((byTraffic || byRejected) && { ranked: (byTraffic ? data : rejecting).map(({ id }) => id) }),
+    ...(ids && { oneOf: { ...request.oneOf, id: ids } }),
   }
+}
+
+/** Splits an address such as `host:8080` or `https://[::1]/path` into the fields of a service or a route. */
+function splitAddress({ name, fields }: Entity, word: string): Record<string, string> {
+  const [, protocol, bracketed, host = bracketed, port, path] = address.exec(word) ?? []
+  const parts = name === 'services' ? { protocol, host, port, path } : { hosts: host, paths: path }
+  const given = Object.entries(parts).filter(([, part]) => part && part !== '/')
+  return given.every(([field]) => field in fields)
+    ? (Object.fromEntries(given) as Record<string, string>)
+    : {}
 }
 
 function parseIdFilters({ fields }: Entity, query: ReturnType<typeof queryOf>): SearchRequest['oneOf'] {

@@ -176,7 +176,11 @@ export class CopyStore implements Store, RowSearch {
     return { total, batches: batches() }
   }
 
-  async #createWordTest(listed: Table, { columns, related }: SearchRequest, word: string): Promise<RowTest> {
+  async #createWordTest(
+    listed: Table,
+    { columns, related, wordParts }: SearchRequest,
+    word: string,
+  ): Promise<RowTest> {
     // Ids are searched only for words of 8 characters or more, since shorter ones occur in many ids.
     const searched = /^[\da-f-]{8,}$/i.test(word) ? [...columns, 'id'] : columns
     const tests = await Promise.all(
@@ -188,6 +192,9 @@ export class CopyStore implements Store, RowSearch {
         return (row) => values.has(row[own] ?? null)
       }),
     )
+    const parts = Object.entries(wordParts?.get(word) ?? {})
+    if (parts.length > 0)
+      tests.push((row) => parts.every(([column, part]) => containsWord(row[column], part)))
     return (row) =>
       searched.some((column) => containsWord(row[column], word)) || tests.some((test) => test(row))
   }

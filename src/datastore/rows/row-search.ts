@@ -60,10 +60,10 @@ function conditionOf(sealing: Sealing, entity: Table, request: SearchRequest): R
   return sql.join([matches(sealing, entity, where), hasTags(tags), ...choices, ...found], sql` and `)
 }
 
-function hasWord({ columns, related }: SearchRequest, word: string): RawBuilder<unknown> {
+function hasWord({ columns, related, wordParts }: SearchRequest, word: string): RawBuilder<unknown> {
   // Columns have the collation "C", in which `lower` converts only ASCII letters.
-  const contains = (text: RawBuilder<unknown>) =>
-    sql`strpos(lower(${text} collate "default"), lower(${word})) > 0`
+  const contains = (text: RawBuilder<unknown>, part = word) =>
+    sql`strpos(lower(${text} collate "default"), lower(${part})) > 0`
   const values = columns.map((column) => sql.ref(`entity.${column}`))
   const ownText = values.length > 0 ? sql`concat_ws(' ', ${sql.join(values)})` : sql`''`
   const inRelatedRows = related.map(
@@ -73,5 +73,9 @@ function hasWord({ columns, related }: SearchRequest, word: string): RawBuilder<
   )
   // Short words are part of many ids.
   const id = /^[\da-f-]{8,}$/i.test(word) ? [contains(sql`entity.id::text`)] : []
-  return sql`(${sql.join([contains(ownText), ...id, ...inRelatedRows], sql` or `)})`
+  const parts = Object.entries(wordParts?.get(word) ?? {}).map(([column, part]) =>
+    contains(sql`${sql.ref(`entity.${column}`)}::text`, part),
+  )
+  const inParts = parts.length > 0 ? [sql`(${sql.join(parts, sql` and `)})`] : []
+  return sql`(${sql.join([contains(ownText), ...id, ...inRelatedRows, ...inParts], sql` or `)})`
 }

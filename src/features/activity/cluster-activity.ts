@@ -1,5 +1,7 @@
 // Queries all nodes for their activity, and merges the replies for the Admin API.
 
+import QuickLRU from 'quick-lru'
+import type { RejectionOrigin } from '../../admin/history/change-search.ts'
 import {
   searchedColumns,
   type Transaction,
@@ -7,18 +9,29 @@ import {
   type TransactionRequest,
 } from '../../admin/history/transaction-search.ts'
 import type { ActivityView } from '../../admin/server/activity-view.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, waitAtMost } from '../../base/clock.ts'
+import type { Row } from '../../base/json.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
 import type { Member } from '../../cluster/membership/member.ts'
+import { statusLimitMs } from '../../cluster/reply-limits.ts'
 import { latencyBoundsMs } from '../../proxy/stats/proxy-counters.ts'
-import { figuresOf, quantileOf, routeBoundsMs, sumCounts } from '../../proxy/stats/traffic-counts.ts'
+import {
+  figuresOf,
+  quantileOf,
+  requestsIn,
+  routeBoundsMs,
+  sumCounts,
+} from '../../proxy/stats/traffic-counts.ts'
 import type {
   Change,
   MemberList,
   MemberState,
+  PrecedingChange,
   ProblemList,
   RecentTraffic,
+  RejectionJump,
+  RejectionJumpList,
   ResponseList,
   RouteTraffic,
   RouteTrafficList,
@@ -38,6 +51,7 @@ import {
   noProxy,
 } from './node-activity.ts'
 import { responsesOfNode } from './node-responses.ts'
+import { findJumps, type Jump } from './rejection-jumps.ts'
 import { minuteMs, type RecentCounts, recentMinutes } from './traffic-samples.ts'
 
 export interface ClusterActivityDeps {
@@ -45,8 +59,14 @@ export interface ClusterActivityDeps {
   readonly transactions: (request: TransactionRequest) => Promise<TransactionPage>
   /** Returns this node's upstreams. */
   readonly upstreams: () => ActivityReply<'upstreams'>
+  /** Returns undefined for a deleted route. */
+  readonly route: (id: string) => Row | undefined
+  readonly findChange: (origin: RejectionOrigin) => Promise<PrecedingChange | undefined>
   readonly clock: Clock
 }
+
+/** Each jump costs a search of the log. */
+const jumpsMax = 10
 
 interface ChangePage extends UnansweredNodes, Pick<TransactionPage, 'before'> {
   readonly data: readonly (Transaction & Pick<Change, 'writer' | 'nodes'>)[]
@@ -61,6 +81,8 @@ export class ClusterActivity implements ActivityView {
   /** The columns in which `changes` looks for words. */
   readonly searchedColumns: readonly string[] = searchedColumns
   readonly #deps: ClusterActivityDeps
+  /** The searches for the changes before jumps, since the Admin UI polls. */
+  readonly #causes = new QuickLRU<string, Promise<PrecedingChange | undefined>>({ maxSize: 2 * jumpsMax })
 
   constructor(deps: ClusterActivityDeps) {
     this.#deps = deps
@@ -156,8 +178,52 @@ export class ClusterActivity implements ActivityView {
       replies.flatMap(([, routes]) => routes),
       ({ id }) => id,
     )
-    const data = [...byRoute].map(([id, parts]) => ({ id, ...sumRecent(parts, routeBoundsMs) }))
+    const data = [...byRoute].map(([id, parts]) => {
+      const counting = parts.filter(({ rejected }) => rejected !== undefined)
+      const requests = requestsIn(sumCounts(counting.map(({ counts }) => counts)))
+      const count = counting.reduce((sum, { rejected = 0 }) => sum + rejected, 0)
+      const rejections = { count: Math.min(count, requests), requests }
+      return { id, service: this.#serviceOf(id), ...sumRecent(parts, routeBoundsMs), rejections }
+    })
     return { data: data.sort(byUrgency), unanswered }
+  }
+
+  /** @param limitMs  how long to wait for other nodes; default: as for any report */
+  async rejectionJumps(limitMs?: number): Promise<RejectionJumpList> {
+    const { route, clock } = this.#deps
+    const { replies, unanswered } = await this.#queryAll('rejection-series', {}, limitMs)
+    const series = replies.flatMap(([, reply]) => reply).filter((kind) => route(kind.route))
+    const jumps = findJumps(series, clock.now()).slice(0, jumpsMax)
+    return { data: await Promise.all(jumps.map((jump) => this.#describeJump(jump))), unanswered }
+  }
+
+  /** A jump is also reported if Postgres is slow or unreachable, but without its change. */
+  async #describeJump({
+    route,
+    plugin,
+    consumer,
+    start,
+    steadyAt,
+    before,
+    after,
+  }: Jump): Promise<RejectionJump> {
+    const key = [route, plugin, steadyAt, start.position].join()
+    // The traffic of the last steady period may have ended before the change, or followed it closely.
+    const origin = { route, service: this.#serviceOf(route), plugin, consumer, sinceMs: steadyAt - minuteMs }
+    const search = this.#causes.get(key) ?? this.#deps.findChange({ ...origin, until: start.position })
+    this.#causes.set(key, search)
+    let change: PrecedingChange | null = null
+    const found = search.then(
+      (result) => (change = result ?? null),
+      () => this.#causes.delete(key),
+    )
+    await waitAtMost(this.#deps.clock, statusLimitMs / 2, found)
+    const name = (this.#deps.route(route)?.name ?? null) as string | null
+    return { route: { id: route, name }, plugin, since: Math.round(start.at), before, after, change }
+  }
+
+  #serviceOf(route: string): string | null {
+    return (this.#deps.route(route)?.service ?? null) as string | null
   }
 
   /** @param sinceMs  undefined for the last 5 minutes */
@@ -211,11 +277,13 @@ export class ClusterActivity implements ActivityView {
   async #queryAll<Method extends ActivityMethod>(
     method: Method,
     params: ActivityParams = {},
+    limitMs?: number,
   ): Promise<Replies<ActivityReply<Method>>> {
     const { cluster } = this.#deps
     const replies: [string, ActivityReply<Method>][] = []
     const unanswered: string[] = []
-    for (const [node, parsed] of await activityQuery(method).queryAll(cluster, params, { isReport: true })) {
+    const options = { isReport: true, ...(limitMs && { limitMs }) }
+    for (const [node, parsed] of await activityQuery(method).queryAll(cluster, params, options)) {
       if (!parsed) unanswered.push(node)
       else replies[node === cluster.name ? 'unshift' : 'push']([node, parsed as ActivityReply<Method>])
     }

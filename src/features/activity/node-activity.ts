@@ -17,6 +17,7 @@ import { addressFailure, outage, standbyUses } from '../../reports/cluster-activ
 import type { NodeLoad } from '../../reports/node-reports.ts'
 import { type RowProblem, rowProblem } from '../../reports/row-problem.ts'
 import { hasManyErrors } from '../../reports/traffic-terms.ts'
+import { RejectionHistory, rejectionSeries } from './rejection-history.ts'
 import {
   minuteMs,
   nodeResponses,
@@ -39,6 +40,7 @@ export const activityReplies = {
   problems: z.array(rowProblem).readonly(),
   traffic: nodeTraffic,
   'route-traffic': routeTraffic,
+  'rejection-series': rejectionSeries,
   responses: nodeResponses,
   upstreams: z.array(
     z.object({
@@ -106,11 +108,13 @@ export function activityHandlers(activity: () => NodeActivity | undefined): Quer
 export class NodeActivity {
   readonly #deps: NodeActivityDeps
   readonly #samples: TrafficSamples
+  readonly #rejections: RejectionHistory
   #timer: Timer | undefined
 
   constructor(deps: NodeActivityDeps) {
     this.#deps = deps
     this.#samples = new TrafficSamples(deps.clock.now(), this.#totals())
+    this.#rejections = new RejectionHistory(this.#samples)
   }
 
   /** Collects at the end of each minute. */
@@ -118,6 +122,7 @@ export class NodeActivity {
     const { clock } = this.#deps
     this.#timer = clock.after(minuteMs - (clock.now() % minuteMs), () => {
       this.start()
+      this.#rejections.expire()
       void this.#collect()
     })
   }
@@ -151,7 +156,11 @@ export class NodeActivity {
       case 'traffic':
         return this.#samples.read(id)
       case 'route-traffic':
-        return this.#samples.readRoutes()
+        return this.#samples
+          .readRoutes()
+          .map((route) => ({ ...route, rejected: this.#rejections.countRecent(route.id) }))
+      case 'rejection-series':
+        return this.#rejections.read()
       case 'responses':
         return { ...this.#samples.readSince(sinceMs), open }
     }
@@ -192,7 +201,8 @@ export class NodeActivity {
     return sumOpen(open)
   }
 
-  #add({ routes, variants, diverted, targets }: WorkerActivity): void {
+  #add({ routes, variants, diverted, targets, rejections }: WorkerActivity): void {
+    this.#rejections.add(rejections, this.#deps.clock.now())
     this.#samples.addDiverted(diverted)
     this.#samples.addRoutes(routes)
     if (variants) this.#samples.addVariants(variants)

@@ -21,6 +21,7 @@ import { isUuid } from '../../model/tables/uuid.ts'
 import {
   changeList,
   problemList,
+  rejectionJumpList,
   responseList,
   routeTrafficList,
   targetList,
@@ -82,6 +83,10 @@ export function activityRoutes(activity: ActivitySource, redaction: Redaction): 
         read: () => activity.routeTraffic(),
       },
     ),
+    report('/cluster/traffic/jumps', 'Lists up to 10 routes whose rejections have jumped in the last hour', {
+      schema: rejectionJumpList,
+      read: () => activity.rejectionJumps(),
+    }),
     report(
       '/cluster/traffic/responses',
       "Returns each node's response counts since a given time, in total and by route",

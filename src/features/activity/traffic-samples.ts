@@ -14,7 +14,7 @@ import {
 import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 
 export const minuteMs = 60_000
-const minutesMax = 60
+export const minutesMax = 60
 /** The minutes that count as recent, including the current one. */
 export const recentMinutes = 5
 /** The minutes over which requests per second are averaged. */
@@ -37,7 +37,9 @@ export const nodeTraffic = z.object({
 })
 export type NodeTraffic = z.infer<typeof nodeTraffic>
 
-export const routeTraffic = z.array(recentCounts.extend({ id: z.string() }))
+export const routeTraffic = z.array(
+  recentCounts.extend({ id: z.string(), rejected: z.number().exactOptional() }),
+)
 
 const openCounts = z.object({
   route: z.string(),
@@ -91,6 +93,16 @@ export class TrafficSamples {
   constructor(nowMs: number, totals: Totals) {
     this.#start = { ms: nowMs, totals }
     this.#end = this.#start
+  }
+
+  /** The start of the minute to which counts are being added. */
+  get minute(): number {
+    return minuteOf(this.#start.ms)
+  }
+
+  /** Returns a route's requests in `minute`. */
+  requestsSoFar(route: string): number {
+    return requestsIn(this.#routes.get(route) ?? [])
   }
 
   addRoutes(routes: readonly CountsEntry[]): void {

@@ -6,7 +6,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import type { QueryableCluster } from '../../cluster/query-definition.ts'
 import { deliveryOf, QueryDefinition } from '../../cluster/query-definition.ts'
 import type { WorkerPool } from '../../node/workers/worker-pool.ts'
-import { keepRecent } from '../../proxy/stats/recent-rejections.ts'
+import { isRejection, keepRecent, LastRejections } from '../../proxy/stats/recent-rejections.ts'
 import type { RejectionList } from '../../reports/cluster-activity.ts'
 import type { RequestFilter } from '../../reports/request-filter.ts'
 import { matchesFilter } from '../../reports/request-filter.ts'
@@ -58,6 +58,7 @@ export class NodeFailures {
   readonly #workers: Pick<WorkerPool, 'collect'>
   readonly #clock: Clock
   #records: RequestRecord[] = []
+  readonly #last = new LastRejections<RequestRecord>(({ at }) => at)
   #timer: Timer | undefined
 
   constructor(workers: Pick<WorkerPool, 'collect'>, clock: Clock) {
@@ -78,13 +79,16 @@ export class NodeFailures {
 
   #collect(): Promise<void> {
     return this.#workers.collect('takeRejections', [], (taken) => {
+      for (const record of taken.filter(({ status }) => isRejection(status)))
+        this.#last.add(record, record.consumer?.id, record.claimed_consumer)
       this.#records = keepRecent([...this.#records, ...taken].sort((a, b) => a.at - b.at))
     })
   }
 
   /** Returns the records that match the filter, oldest first. */
   #find(filter: RequestFilter, withServiceErrors: boolean): RequestRecord[] {
-    const found = this.#records.filter(
+    const kept = [...new Set([...this.#records, ...this.#last.all])].sort((a, b) => a.at - b.at)
+    const found = kept.filter(
       (record) => (withServiceErrors || record.reason !== serviceError) && matchesFilter(filter, record),
     )
     // If not all records fit into the message, failures have priority, and then the newest requests.

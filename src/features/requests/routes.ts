@@ -64,13 +64,16 @@ export function refusalsRoute(
   return report('/cluster/refusals', "Lists each node's recent failed and rejected requests, newest first", {
     parameters: [
       queryParameter('service_errors', 'include service responses with a status of 500 or higher', flag),
+      queryParameter('claimed', 'let `consumer` also match the unverified `claimed_consumer`', flag),
       ...filterParameters,
     ],
     schema: rejectionList,
     errorResponses: { 404: 'A name is unknown' },
     async read(given, ctx) {
       const withServiceErrors = parseFlag('service_errors', given.service_errors)
-      return find(await readSelection(ctx, given, sources), withServiceErrors)
+      const withClaimed = parseFlag('claimed', given.claimed)
+      const { filter, node } = await readSelection(ctx, given, sources)
+      return find({ filter: { ...filter, withClaimed }, node }, withServiceErrors)
     },
   })
 }

@@ -41,11 +41,13 @@ function methodsOf(node: FeatureNode): ControlMethods {
   }
   return {
     status: async (params) => {
-      const [compared, status] = await Promise.all([
+      const [compared, rejectionJumps, status] = await Promise.all([
         params?.comparesAccess ? features.named('problems').compareNodes() : {},
+        params?.comparesAccess && features.named('activity').rejectionJumps(),
         readStatus(node, params?.triesLogin),
       ])
-      return { ...status, ...compared, problems: status.problems?.slice(0, problemsMax) ?? [] }
+      const problems = status.problems?.slice(0, problemsMax) ?? []
+      return { ...status, ...compared, ...(rejectionJumps && { rejectionJumps }), problems }
     },
     reload: async () => {
       assert(laterParts.reloader, 'a node that starts takes no reload')

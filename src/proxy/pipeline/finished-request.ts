@@ -15,6 +15,7 @@ import type { FailureLog } from '../stats/failure-log.ts'
 import { holderName } from '../stats/holder.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import type { RecentRejections } from '../stats/recent-rejections.ts'
+import type { RejectionCounts } from '../stats/rejection-counts.ts'
 import type { RequestWatches } from '../stats/request-watches.ts'
 import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subject-counters.ts'
 import type { BusiestCounts } from '../stats/traffic-counts.ts'
@@ -57,13 +58,12 @@ export interface RequestCounters {
   readonly counters: ProxyCounters
   readonly subjects: Readonly<Record<SubjectKind, SubjectCounters>>
   readonly routeCounts: BusiestCounts
+  readonly rejectionCounts: RejectionCounts | undefined
 }
 
 /** Counts the request for the worker, for its route or API, and for its service. */
-export function countRequest(
-  { counters, subjects, routeCounts }: RequestCounters,
-  finished: FinishedRequest,
-): void {
+export function countRequest(all: RequestCounters, finished: FinishedRequest): void {
+  const { counters, subjects, routeCounts } = all
   const { match, request, response, outcome: status } = finished
   const durationMs = finished.endedAt - finished.startedAt
   counters.countResponse(status)
@@ -76,6 +76,14 @@ export function countRequest(
   const { route, service } = request
   if (route) routeCounts.count(route.id, status, durationMs)
   if (service) countForSubject(subjects.service.of(service.id), status, finished)
+  if (status >= 400 && status < 500 && route && finished.cause)
+    all.rejectionCounts?.count({
+      route: route.id,
+      plugin: finished.cause.plugin ?? null,
+      consumer: (request.consumer?.id as string | undefined) ?? request.denial?.claimedConsumer ?? null,
+      at: finished.incoming.receivedAt,
+      position: finished.position ?? 0,
+    })
 }
 
 function countForSubject(counts: SubjectCounts, status: number, times: RequestTimes): void {
@@ -172,6 +180,7 @@ function endedRequest(finished: FinishedRequest, clientAddress: ClientAddress): 
     routeRow: request?.route,
     serviceRow: request?.service,
     consumerRow: request?.consumer,
+    denial: request?.denial,
   }
 }
 

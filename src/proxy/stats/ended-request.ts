@@ -2,6 +2,7 @@
 // decoding and escaping, so it is only built for the few requests that are kept, even in a flood.
 import type { Position } from '../../base/stamp.ts'
 import type { ConsumerRow, NamedRow, Unchecked } from '../../model/entity-rows.ts'
+import type { DenialNote } from '../../plugins/api/shipped.ts'
 import { recordText } from '../../reports/record-text.ts'
 import type { Reference } from '../../reports/request-explanation.ts'
 import type { FilteredRequest } from '../../reports/request-filter.ts'
@@ -25,6 +26,7 @@ export interface EndedRequest extends AccessEntry {
   readonly routeRow: NamedRow | null | undefined
   readonly serviceRow: NamedRow | null | undefined
   readonly consumerRow: Unchecked<ConsumerRow> | null | undefined
+  readonly denial?: DenialNote | undefined
 }
 
 export function filteredOf(request: EndedRequest): FilteredRequest {
@@ -42,7 +44,7 @@ export function filteredOf(request: EndedRequest): FilteredRequest {
 }
 
 export function recordOf(request: EndedRequest): RequestRecord {
-  const { routeRow, serviceRow, consumerRow, crowdedBy, operation, violation, upstreamMs } = request
+  const { routeRow, serviceRow, consumerRow, crowdedBy, operation, violation, upstreamMs, denial } = request
   const { path = '', authority = request.host ?? '' } = parseTarget(request.target) ?? {}
   return {
     at: request.receivedAt,
@@ -62,6 +64,8 @@ export function recordOf(request: EndedRequest): RequestRecord {
     ...(crowdedBy !== undefined && { crowded_by: recordText(crowdedBy) }),
     ...(operation !== undefined && { operation: recordText(operation) }),
     ...(violation !== undefined && { violation: recordText(violation) }),
+    ...(denial?.message && { denial: recordText(denial.message) }),
+    ...(denial?.claimedConsumer && { claimed_consumer: denial.claimedConsumer }),
     client: recordText(request.client),
     attempts: request.attempts ?? 0,
     position: request.position ?? null,

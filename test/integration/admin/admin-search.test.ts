@@ -27,13 +27,15 @@ describe('search in lists', () => {
     (await ask(path)).body.data.map((row: JsonObject) => row.name ?? row.username ?? row.snis ?? null)
 
   before(async () => {
-    const traffic = (n: number, errors: number) => ({
+    const traffic = (n: number, errors: number, rejected: number) => ({
       id: uuid(n),
+      service: n === 1 ? uuid(7) : null,
+      rejections: { count: rejected, requests: 100 },
       ...figuresOf([errors, 0, 100], []),
       requests_per_s: 1,
     })
     const routeTraffic = async () => ({
-      data: [traffic(3, 50), traffic(9, 2), traffic(2, 1)],
+      data: [traffic(3, 50, 10), traffic(9, 2, 0), traffic(2, 1, 90), traffic(1, 0, 5)],
       unanswered: [],
     })
     const plugins = withShippedEntities([{ name: 'greeter', fields: { config: record({}) } }])
@@ -43,11 +45,12 @@ describe('search in lists', () => {
     })
     for (const [path, row] of [
       ['/services', { id: uuid(7), name: 'billing', host: 'billing.test' }],
+      ['/services', { name: 'archive', url: 'https://[2001:db8::7]:8443/v2' }],
       [
         '/services/billing/routes',
         { id: uuid(1), name: 'invoices', paths: ['/v1/Invoices'], tags: ['shop', 'old'] },
       ],
-      ['/routes', { id: uuid(2), name: 'orders', hosts: ['shop.test'], tags: ['shop'] }],
+      ['/routes', { id: uuid(2), name: 'orders', hosts: ['shop.test'], paths: ['/cart'], tags: ['shop'] }],
       ['/routes', { id: uuid(3), name: 'stock', paths: ['/v1/100%25_off'] }],
       ['/routes', { id: uuid(4), paths: ['/unnamed'] }],
       ['/routes/orders/plugins', { name: 'greeter' }],
@@ -78,6 +81,16 @@ describe('search in lists', () => {
     ['/routes?search=o&service=null', ['orders', 'stock']],
     ['/routes?sort=traffic', ['stock', 'orders', 'invoices', null]],
     ['/routes?search=&errors=1', ['stock']],
+    ['/routes?sort=rejected', ['orders', 'stock', 'invoices', null]],
+    ['/routes?search=&rejected=5', ['orders', 'stock']],
+    ['/routes?search=&rejected=0&errors=1', ['stock']],
+    ['/routes?search=shop.test/cart', ['orders']],
+    ['/services?sort=rejected', ['billing', 'archive']],
+    ['/services?search=&rejected=4.5', ['billing']],
+    ['/services?search=billing.test:80', ['billing']],
+    ['/services?search=http://billing.test/', ['billing']],
+    ['/services?search=billing.test:8443', []],
+    ['/services?search=https://[2001:db8::7]:8443/v2', ['archive']],
     ['/plugins?search=orders', ['greeter']],
     ['/certificates?search=www.shop', [['www.shop.test']]],
     ['/upstreams?search=192.0.2.7', ['pool']],
@@ -110,6 +123,7 @@ describe('search in lists', () => {
       ['search=&offset=-1', 'offset'],
       ['search=&service=billing', 'service'],
       ['search=&errors=many', 'errors'],
+      ['search=&rejected=', 'rejected'],
     ] as const) {
       const { status, body } = await ask(`/routes?${query}`)
       expect(status, query).to.equal(400)

@@ -101,6 +101,7 @@ describe('the activity reports of a cluster', () => {
       route: { id: route, name: 'shop' },
       status: 401,
       plugin: 'key-auth',
+      denial: 'Unauthorized',
       reason: null,
       address: null,
       consumer: null,

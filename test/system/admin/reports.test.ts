@@ -163,6 +163,24 @@ describe('the reports in /openapi.json', () => {
     await check('GET /upstreams/{upstreams=pool}/health?balancer_health=1')
   })
 
+  it('describe a jump in rejections, and a rejection that claims a consumer', async () => {
+    await ask('POST /services/shop/routes', { name: 'locked', paths: ['/locked'] })
+    const call = async (query = '') => {
+      for (let i = 0; i < 12; i++) await dataPlane.call(`/locked${query}`)
+    }
+    await call()
+    await ask('POST /consumers/bob/jwt', { key: 'bob' })
+    await ask('POST /routes/locked/plugins', { name: 'jwt' })
+    await call(
+      `?jwt=${['{"alg":"HS256"}', '{"iss":"bob"}', 'wrong'].map((part) => Buffer.from(part).toString('base64url')).join('.')}`,
+    )
+    await eventually(async () =>
+      expect((await check('GET /cluster/traffic/jumps')).data[0].change).to.not.equal(null),
+    )
+    await check('GET /cluster/refusals')
+    await ask('DELETE /routes/locked')
+  })
+
   it('describe a shadow run', async () => {
     const planned = {
       upstreams: [{ name: 'empty' }],

@@ -62,6 +62,28 @@ describe('the reporting on data planes in commands and the Admin API @slow', () 
   const statusOf = (node: NodeProcess, path: string) => fetch(`http://${node.listeners.status_listen}${path}`)
   const scrape = async () => new Exposition((await control.askGateway('GET', '/metrics')).text)
 
+  it('reports a jump in the rejections of a data plane, with its change if the node has the log', async () => {
+    await admin('POST', '/services/shop/routes', { name: 'locked', paths: ['/locked'] })
+    for (let i = 0; i < 12; i++) await near.call('/locked')
+    const added = await control.askGateway('POST', '/routes/locked/plugins', {
+      name: 'key-auth',
+      instance_name: 'lock',
+    })
+    for (let i = 0; i < 12; i++) await near.call('/locked')
+    const jump = 'rejections by key-auth on route locked jumped from 0% to 100%'
+    expect(await succeed(near, 'status'))
+      .to.include(jump)
+      .and.not.include('troop undo')
+    await eventually(async () =>
+      expect(await succeed(control, 'status'))
+        .to.include(jump)
+        .and.include(`troop undo ${added.headers.get('x-troop-position')}`),
+    )
+    expect((await admin('GET', '/services?search=&rejected=49')).total).to.equal(1)
+    await admin('DELETE', '/routes/locked')
+    expect((await admin('GET', '/cluster/traffic/jumps')).data).to.deep.equal([])
+  })
+
   it('shows the role of each member, and checks and reaches data planes', async () => {
     const roles = (await admin('GET', '/cluster')).data.map(({ role }: JsonObject) => role)
     expect(roles).to.have.members(['control_plane', 'data_plane', 'data_plane'])

@@ -1,5 +1,5 @@
 // The bar above all views, and the notices about an unreachable node or database.
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { rightOf, roleNames, roles } from '../../../reports/users.ts'
 import { kindOfPath, listedKinds, pluralOf } from '../kinds.ts'
 import { authError, copyPosition } from '../state/admin-client.ts'
@@ -47,6 +47,12 @@ export function Bar() {
     if (isMenuOpen) menuButton.current?.focus()
     setMenuOpen(false)
   }
+  useLayoutEffect(() => {
+    if (!isMenuOpen) return undefined
+    const closeOnEscape = ({ key }: KeyboardEvent) => key === 'Escape' && closeMenu()
+    addEventListener('keydown', closeOnEscape)
+    return () => removeEventListener('keydown', closeOnEscape)
+  }, [isMenuOpen])
   return (
     <header class="bar">
       <div>

@@ -2,10 +2,12 @@
 // its requests, and each links to its explanation.
 import { useState } from 'preact/hooks'
 import type { RejectionList, Traffic } from '../../../reports/cluster-activity.ts'
-import { causeOf, violationOf } from '../../../reports/request-failure.ts'
+import { causeOf, detailOf, violationOf } from '../../../reports/request-failure.ts'
 import { loggedRequestOf, type RequestRecord } from '../../../reports/request-record.ts'
+import { consumers } from '../kinds.ts'
 import { read } from '../state/admin-client.ts'
 import { keepPolling, useFrozenWhileActive, useLoad } from '../state/loading.ts'
+import { nameOf } from '../state/names.ts'
 import { href, type Query } from '../state/page-location.ts'
 import { nodeName } from '../words/node-name.ts'
 import { counted, formatInteger, listed } from '../words/numbers.ts'
@@ -15,7 +17,7 @@ import { Failure, Section, Time } from './view-heading.tsx'
 
 type RejectedRequest = RejectionList['data'][number]
 
-/** The requests of a group have the same route, cause and violation, and the newest comes first. */
+/** The requests of a group have the same route and cause, and the newest comes first. */
 type RequestGroup = readonly [key: string, alike: readonly RejectedRequest[]]
 
 /**
@@ -25,7 +27,11 @@ type RequestGroup = readonly [key: string, alike: readonly RejectedRequest[]]
 const maxGroups = { failed: 20, refused: 20, unrouted: 10 }
 
 export function readRejections(filter: Query): Promise<RejectionList> {
-  return read<RejectionList>('/cluster/refusals', { service_errors: true, ...filter })
+  return read<RejectionList>('/cluster/refusals', {
+    service_errors: true,
+    claimed: filter.consumer && true,
+    ...filter,
+  })
 }
 
 /**
@@ -68,9 +74,15 @@ export function explainLink(request: RejectedRequest): string {
   })
 }
 
-/** @param filter  the id of a route or a service; empty for all requests */
-export function Rejections({ filter }: { readonly filter: Query }) {
-  const { data, error } = useLoad(() => readRejections(filter), [], keepPolling)
+interface RejectionsProps {
+  /** The id of a route, service or consumer; empty for all requests. */
+  readonly filter: Query
+  /** A list that was already read, so that the section has its height at once. */
+  readonly initial?: RejectionList | null | undefined
+}
+
+export function Rejections({ filter, initial }: RejectionsProps) {
+  const { data = initial ?? undefined, error } = useLoad(() => readRejections(filter), [], keepPolling)
   const all = data?.data ?? []
   const { shown, events, release } = useFrozenWhileActive(all, data === undefined)
   const requestGroups = [...Map.groupBy(shown, groupKeyOf)]
@@ -80,7 +92,7 @@ export function Rejections({ filter }: { readonly filter: Query }) {
   return (
     <Section
       title="Recently rejected or failed requests"
-      note={`from the last 100 failures and 100 rejections on each node${unanswered && `, excluding ${unanswered}`}`}
+      note={`a sample from each node${unanswered && `, excluding ${unanswered}`}`}
     >
       <Failure error={error} />
       {data && rows.length === 0 && <p class="soft">None.</p>}
@@ -98,7 +110,7 @@ export function Rejections({ filter }: { readonly filter: Query }) {
         <p class="under">
           {requestGroups.length > rows.length &&
             `And ${counted(requestGroups.length - rows.length, 'more group')} of older or less frequent requests. `}
-          {!filter.service && <Totals filter={filter} />}
+          {!filter.service && !filter.consumer && <Totals filter={filter} />}
           {isStale && (
             <button type="button" class="plain" onClick={release}>
               Show the updated list
@@ -106,12 +118,27 @@ export function Rejections({ filter }: { readonly filter: Query }) {
           )}
         </p>
       )}
+      {filter.consumer && (
+        <p class="under">
+          Requests that were rejected before the consumer was known, such as those with an unknown key, are
+          missing here. Open the route, or search for the client's address.
+        </p>
+      )}
     </Section>
   )
 }
 
 function groupKeyOf(request: RejectedRequest): string {
-  return [request.route?.id ?? urlOf(request), causeOf(request), violationOf(request)].join(' ')
+  const { route, status, denial, consumer, claimed_consumer: claimed } = request
+  const isAnonymous = status < 500 && !consumer
+  return [
+    route?.id ?? urlOf(request),
+    causeOf(request),
+    violationOf(request),
+    denial,
+    !claimed,
+    isAnonymous,
+  ].join(' ')
 }
 
 /** @param requestGroups  ordered by their newest request, newest first */
@@ -127,9 +154,12 @@ function chooseRows(requestGroups: readonly RequestGroup[]): RequestGroup[] {
     ...unrouted.sort(([, one], [, other]) => other.length - one.length).slice(0, maxGroups.unrouted),
   ]
   // An order by time would change with each request.
-  return rows.sort(
-    ([one, [a]], [other, [b]]) => (b?.status ?? 0) - (a?.status ?? 0) || one.localeCompare(other),
-  )
+  return rows.sort(([one, [a]], [other, [b]]) => rankOf(b) - rankOf(a) || one.localeCompare(other))
+}
+
+/** Failures rank highest, then the rejections of consumers, then anonymous ones; within each, by status. */
+function rankOf({ status = 0, consumer, claimed_consumer: claimed }: Partial<RejectedRequest> = {}): number {
+  return status + (status >= 500 ? 2000 : consumer || claimed ? 1000 : 0)
 }
 
 /** The nodes keep only some requests, but count all. They have no counters for a service. */
@@ -161,10 +191,12 @@ function RequestGroupRows({ alike }: { readonly alike: readonly RejectedRequest[
   const nodes = new Set(alike.map(({ node }) => node))
   const otherUrls = new Set(alike.map(urlOf)).size - 1
   const cause = route || status !== 404 ? causeOf(last) : 'no route matched: 404'
+  const caller = describeCaller(last)
   const why = (
     <>
       {status >= 500 ? <span class="fail">× {cause}</span> : cause}
-      {last.violation && <small class="violation">{violationOf(last)}</small>}
+      {detailOf(last) && <small class="violation">{detailOf(last)}</small>}
+      {caller && <small class="violation">{caller}</small>}
     </>
   )
   return (
@@ -198,6 +230,12 @@ function RequestGroupRows({ alike }: { readonly alike: readonly RejectedRequest[
       )}
     </>
   )
+}
+
+function describeCaller({ consumer, claimed_consumer: claimed }: RejectedRequest): string | undefined {
+  if (claimed)
+    return `Unverified: it claims to be from ${nameOf(consumers, claimed)}, but anyone could have sent it`
+  return consumer ? `Latest from ${consumer.name ?? consumer.id}` : undefined
 }
 
 /** Requests to Kong 0.8 APIs have no id. */

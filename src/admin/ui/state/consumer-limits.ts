@@ -2,19 +2,28 @@
 import type { Row } from '../../../base/json.ts'
 import { describeLimit } from '../../../model/limit-usage.ts'
 import { precedenceOf } from '../../../model/plugin-precedence.ts'
-import { consumers, idOf, pathOf } from '../kinds.ts'
+import { consumers, credentials, idOf, type Kind, members, pathOf, plugins } from '../kinds.ts'
 import { type RowList, read } from './admin-client.ts'
 import { maxIdsPerRequest } from './names.ts'
+import { readCredentials } from './related-rows.ts'
+
+/** A limit plugin, or its quota for one of the consumer's credentials. */
+export interface ConsumerLimit {
+  readonly key: string
+  readonly plugin: Row
+  readonly credential?: { readonly kind: Kind; readonly row: Row }
+  /** The path of its usage. Undefined if the consumer alone does not determine the counter. */
+  readonly path: string | undefined
+}
 
 export interface ConsumerLimits {
-  /** The limit plugins, ordered by scope: consumer, consumer group, global, then route or service. */
-  readonly plugins: readonly Row[]
-  /** True if there were too many limits or groups to read them all. */
+  readonly limits: readonly ConsumerLimit[]
+  /** True if there were too many limits, groups or credentials to read them all. */
   readonly isPartial: boolean
 }
 
 /** The name of each limiting plugin contains one of these. */
-const searches = ['limiting', 'ai-budget']
+const searches = ['limiting', 'ai-budget', 'limit-conn']
 
 /** Plugins per request. */
 const size = 100
@@ -22,7 +31,7 @@ const size = 100
 export async function readConsumerLimits(consumer: Row): Promise<ConsumerLimits> {
   const probes = await Promise.all(searches.map((search) => read<RowList>('/plugins', { search, size: 1 })))
   const used = searches.filter((_, i) => probes[i]?.total)
-  if (used.length === 0) return { plugins: [], isPartial: false }
+  if (used.length === 0) return { limits: [], isPartial: false }
   const { data: groups } = await read<RowList>(`${pathOf(consumers, consumer)}/consumer_groups`)
   const groupIds = groups.toSorted((a, b) => (String(a.name) < String(b.name) ? -1 : 1)).map(({ id }) => id)
   const forAll = { consumer: 'null', consumer_group: 'null' }
@@ -36,14 +45,40 @@ export async function readConsumerLimits(consumer: Row): Promise<ConsumerLimits>
     scopes.flatMap((scope) => used.map((search) => read<RowList>('/plugins', { search, size, ...scope }))),
   )
   const byId = new Map(lists.flatMap(({ data }) => data.map((row) => [row.id, row] as const)))
-  const enabled = [...byId.values()].filter((row) => row.enabled && describeLimit(row))
+  const enabled = [...byId.values()].filter(
+    (row) => row.enabled && (describeLimit(row) || row.name === 'limit-conn'),
+  )
   const applying = enabled.filter((row) => !enabled.some((other) => overrides(other, row, groupIds)))
+  const kinds = credentials.value.filter(({ entity }) => entity !== 'acls' && entity !== members.entity)
+  const { rows, total } = await readCredentials(consumer, applying.some(isPerCredential) ? kinds : [])
+  const limitsOf = (plugin: Row) =>
+    (isPerCredential(plugin) && rows.length > 0 ? rows : [undefined]).map((credential) => ({
+      key: `${plugin.id} ${credential?.row.id}`,
+      plugin,
+      ...(credential && { credential }),
+      path: usagePath(plugin, { consumer: consumer.id, credential: credential?.row.id }),
+    }))
   return {
-    plugins: applying.filter(
-      (row) => row.consumer || row.consumer_group || describeLimit(row)?.identifiers[0] === 'consumer',
-    ),
-    isPartial: groups.length > maxIdsPerRequest || lists.some(({ data, total }) => total > data.length),
+    limits: applying.flatMap(limitsOf),
+    isPartial:
+      groups.length > maxIdsPerRequest ||
+      total > rows.length ||
+      lists.some(({ data, total }) => total > data.length),
   }
+}
+
+function isPerCredential(plugin: Row): boolean {
+  return describeLimit(plugin)?.identifiers.includes('credential') ?? false
+}
+
+/** @param ids  the values of the identifiers that belong to the caller */
+function usagePath(plugin: Row, ids: Partial<Row>): string | undefined {
+  const [first = '', ...others] = describeLimit(plugin)?.identifiers ?? []
+  const isKnown = (identifier: string) =>
+    identifier === 'path' || ids[identifier] || plugin[identifier.replace('-', '_')]
+  if (!ids[first] || !others.every(isKnown)) return undefined
+  const query = others.includes('credential') ? `?credential=${ids.credential}` : ''
+  return `${pathOf(plugins, plugin)}/usage/${ids[first]}${query}`
 }
 
 /**

@@ -1,6 +1,6 @@
 // Reads the rows that depend on a row, or that it depends on without a reference.
 import type { Row } from '../../../base/json.ts'
-import { fieldOf, type Kind, pathOf, routes, services, upstreams } from '../kinds.ts'
+import { consumers, credentials, fieldOf, type Kind, pathOf, routes, services, upstreams } from '../kinds.ts'
 import { type RowList, read } from './admin-client.ts'
 
 export interface RelatedRows {
@@ -26,6 +26,20 @@ export async function readRelatedRows(kind: Kind, row: Row | undefined): Promise
     read<RowList>('/upstreams', { search: String(row.host), size }),
   ])
   return { ...none, routes: own.data, upstream: named.data.find(({ name }) => name === row.host) }
+}
+
+/** Returns a consumer's newest credentials of these kinds, and the number of all. */
+export async function readCredentials(consumer: Row, kinds = credentials.value) {
+  const lists = await Promise.all(
+    kinds.map(async (kind) => ({
+      kind,
+      ...(await read<RowList>(`${pathOf(consumers, consumer)}/${kind.path}`, { sort: '-created_at' })),
+    })),
+  )
+  return {
+    rows: lists.flatMap(({ kind, data }) => data.map((row) => ({ kind, row }))),
+    total: lists.reduce((sum, { total }) => sum + total, 0),
+  }
 }
 
 /** Returns the plugins that refer to this route, service or consumer, and to no other row. */

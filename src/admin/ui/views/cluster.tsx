@@ -33,6 +33,7 @@ import {
   toneOf,
 } from './cluster-problems.tsx'
 import { CopyNotes } from './copies.tsx'
+import { RejectionJumps } from './rejection-jumps.tsx'
 import { Timeline } from './timeline.tsx'
 
 export function ClusterView() {
@@ -54,9 +55,9 @@ export function ClusterView() {
     missing && `excluding requests to ${missing}`,
   ]
   return (
-    <>
+    <div class="overview">
       <SyncHeading clusterProblems={clusterProblems.data} />
-      {/* The nodes come first, so that no number of problems pushes them off the screen. */}
+      {/* The nodes come first, so that no problems push them off the screen. Phones show the problems first. */}
       <Timeline changes={changes.data?.data ?? []} isKnown={changes.data !== undefined} />
       {nodeToFix && (
         <RecoverySteps
@@ -68,10 +69,11 @@ export function ClusterView() {
       <CopyNotes />
       <Failure error={changes.error ?? clusterProblems.error} />
       {clusterProblems.data && <ClusterProblemList clusterProblems={clusterProblems.data} />}
+      <RejectionJumps />
       <Section title="Traffic, last hour" note={notes.filter((note) => note).join('; ')}>
         <Charts traffic={traffic.data} marks={failed.map(({ since }) => since)} />
       </Section>
-    </>
+    </div>
   )
 }
 

@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact'
 import type { Json, Row } from '../../../base/json.ts'
 import type { RouteTraffic, UpstreamSummary } from '../../../reports/cluster-activity.ts'
 import { describeStreamConditions } from '../../../reports/stream-conditions.ts'
+import type { Rejected } from '../../../reports/traffic-terms.ts'
 import { expiryTimeOf } from '../certificate-fields.ts'
 import { certificates, fieldOf, keySets, pluginOwners, services } from '../kinds.ts'
 import { Shortened } from '../parts/shortened.tsx'
@@ -16,6 +17,7 @@ import { formatAmount, formatTimeOrDay, listed, percent } from '../words/numbers
 /** Data of the running nodes, by the id of the row. */
 export interface LiveData {
   readonly traffic?: ReadonlyMap<string, RouteTraffic>
+  readonly rejections?: ReadonlyMap<string, Rejected>
   readonly highestRate?: number
   /** The rate of all requests. */
   readonly rate?: number
@@ -47,6 +49,7 @@ const changed: Column = {
 
 /** A variant of the column that is hidden on phones, for lists with too little space. */
 const wideChanged: Column = { ...changed, classes: `${changed.classes} wide` }
+const rejected: Column = { title: 'Rejected', classes: 'n c-rejected', sort: 'rejected', cell: rejectedShare }
 const expires: Column = { title: 'Expires', classes: 'n c-short', cell: certificateExpiry }
 
 export const columnsOf: Readonly<Record<string, readonly Column[]>> = {
@@ -72,9 +75,15 @@ export const columnsOf: Readonly<Record<string, readonly Column[]>> = {
       cell: ({ plugins }) => <span title={joined(plugins)}>{joined(plugins)}</span>,
     },
     { title: 'Requests/s', classes: 'n wide load', sort: 'traffic', cell: requestRate },
+    rejected,
     { title: 'Errors (5 min)', classes: 'n c-rate', cell: errorRate },
   ],
-  services: [{ title: 'Address', classes: 'wide', sort: 'host', cell: shortened(addressOf) }, tags, changed],
+  services: [
+    { title: 'Address', classes: 'wide', sort: 'host', cell: shortened(addressOf) },
+    tags,
+    rejected,
+    changed,
+  ],
   consumers: [
     {
       title: 'Custom ID',
@@ -200,6 +209,11 @@ function requestRate({ id }: Row, { traffic, highestRate }: LiveData) {
 function errorRate({ id }: Row, { traffic }: LiveData) {
   const recent = traffic?.get(String(id))
   return recent ? <span class="rate">{percent(recent.errors, recent.requests)}</span> : none
+}
+
+function rejectedShare({ id }: Row, { rejections }: LiveData) {
+  const recent = rejections?.get(String(id))
+  return recent?.requests ? percent(recent.count, recent.requests) : none
 }
 
 function targetHealth({ id }: Row, { health }: LiveData) {

@@ -28,7 +28,7 @@ import { ConfirmButton } from '../parts/buttons.tsx'
 import { Delivered, deliveryOf } from '../parts/delivery.tsx'
 import { DiffTable } from '../parts/diff.tsx'
 import { RowProblems } from '../parts/problems.tsx'
-import { Rejections } from '../parts/rejections.tsx'
+import { Rejections, readRejections } from '../parts/rejections.tsx'
 import { RowLinks, ServicesLosingTargets } from '../parts/row-links.tsx'
 import { Pending, Section, Time, ViewHeading } from '../parts/view-heading.tsx'
 import { read } from '../state/admin-client.ts'
@@ -106,9 +106,13 @@ function RowView(props: EditProps) {
     return { editor, choices, related, owner }
   }, [revision.value])
   const routeIds = data?.related.routes.map(({ id }) => String(id))
+  const hasRequests = kind === consumers || Boolean(routeIds?.length)
+  const id = data?.editor.main.stored.value?.row.id
+  const filter = { [kind.noun]: String(id) }
+  const recorded = useLoad(async () => data && (id && hasRequests ? readRejections(filter) : null), [!data])
   const traffic = useLoad(async () => routeIds && readRowTraffic(routeIds), [routeIds?.join()], keepPolling)
   /** Decided once, so that the form does not move while someone types. */
-  const beginsWithErrors = useRef<boolean | undefined>(undefined)
+  const beginsWithReasons = useRef<boolean | undefined>(undefined)
   // This searches the log, so the form does not wait for it.
   const version = opened?.main.stored.value
   const change = useLoad(async () => version && readLastChange(kind, version.row), [version?.tag]).data
@@ -118,14 +122,16 @@ function RowView(props: EditProps) {
     scrollTo(0, 0)
     document.querySelector('main')?.focus({ preventScroll: true })
   }, [saved])
-  if (!data || !routeIds || (traffic.data === undefined && !traffic.error))
+  if (!data || !routeIds || [traffic, recorded].some((load) => load.data === undefined && !load.error))
     return <Pending error={error} what={`The ${kind.noun}`} />
 
-  beginsWithErrors.current ??= traffic.data ? hasManyErrors(traffic.data) : false
+  beginsWithReasons.current ??= Boolean(
+    recorded.data?.data.length || (traffic.data && hasManyErrors(traffic.data)),
+  )
   const { editor, choices, related } = data
   const row = editor.main.stored.value?.row
-  const filter = { [kind.noun]: String(row?.id) }
-  const rejections = routeIds.length > 0 && <Rejections filter={filter} />
+  const rejections = row && hasRequests && <Rejections filter={filter} initial={recorded.data} />
+  const quotas = row && kind === consumers && <Quotas consumer={row} />
   if (saved && row)
     return <SavedView kind={kind} row={row} saved={saved} onEdit={() => setSaved(undefined)} />
   const remove = async () =>
@@ -152,12 +158,13 @@ function RowView(props: EditProps) {
         <RowProblems ids={[row, ...(choices?.own.map((own) => own.row) ?? [])].map(({ id }) => String(id))} />
       )}
       {editor.isUnfinished && editor.savedSoFar.length === 0 && <UnfinishedRoute />}
-      {beginsWithErrors.current && rejections}
+      {beginsWithReasons.current && rejections}
+      {beginsWithReasons.current && quotas}
       <Form editor={editor} onSaved={setSaved}>
         {choices && <PluginFields editor={editor} choices={choices} />}
       </Form>
       {row && kind === consumers && <Credentials consumer={row} />}
-      {row && kind === consumers && <Quotas consumer={row} />}
+      {!beginsWithReasons.current && quotas}
       {row && kind === consumerGroups && <GroupMembers group={row} />}
       {row && kind === keySets && <KeysOfSet set={row} />}
       {row && canWriteKind(kind) && (
@@ -173,7 +180,7 @@ function RowView(props: EditProps) {
       {row && kind === routes && <RouteTraffic route={String(row.id)} />}
       {kind === services && traffic.data && <ServiceTraffic traffic={traffic.data.byRoute} />}
       {row && (kind === routes || kind === consumers) && <LiveRequests filter={filter} />}
-      {!beginsWithErrors.current && rejections}
+      {!beginsWithReasons.current && rejections}
       {row && <RowHistory kind={kind} id={String(row.id)} />}
     </>
   )

@@ -1,7 +1,16 @@
 // Reads the rows of a list. The Admin API filters, sorts and pages them.
 import type { Row } from '../../../base/json.ts'
 import { inRunOrder } from '../forms/schema.ts'
-import { fieldOf, idOf, type Kind, pluginOwners, plugins, referencedKinds, routes } from '../kinds.ts'
+import {
+  fieldOf,
+  idOf,
+  type Kind,
+  pluginOwners,
+  plugins,
+  referencedKinds,
+  routes,
+  services,
+} from '../kinds.ts'
 import { asFailure, type RowList, read } from '../state/admin-client.ts'
 import type { Query } from '../state/page-location.ts'
 import { type Filter, parseFilter } from '../words/filter.ts'
@@ -24,7 +33,8 @@ export async function readWindow(
   pages: readonly [number, number],
 ): Promise<RowWindow> {
   const owners = kind === plugins ? pluginOwners.map(fieldOf) : kind === routes ? ['service'] : []
-  const filter = parseFilter(text, ['tag', ...owners, ...(kind === routes ? ['errors'] : [])])
+  const shares = kind === routes ? ['errors', 'rejected'] : kind === services ? ['rejected'] : []
+  const filter = parseFilter(text, ['tag', ...owners, ...shares])
   const { words: search, named } = filter
   const owner = owners.find((name) => named[name])
   const prefix = owner
@@ -34,7 +44,7 @@ export async function readWindow(
     search,
     sort,
     tags: named.tag?.join(),
-    errors: named.errors?.[0]?.replace(/[>%]/g, '') || null,
+    ...Object.fromEntries(shares.map((name) => [name, named[name]?.[0]?.replace(/[>%]/g, '') || null])),
   }
   const readPage = async (page: number): Promise<RowList> => {
     const list = await read<RowList>(`${prefix}/${kind.path}`, {

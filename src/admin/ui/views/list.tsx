@@ -3,8 +3,8 @@
 import { useState } from 'preact/hooks'
 import type { Row } from '../../../base/json.ts'
 import type { Traffic, UpstreamList } from '../../../reports/cluster-activity.ts'
-import { errorShareMax, hasManyErrors } from '../../../reports/traffic-terms.ts'
-import { type Kind, pathOf, pluralOf, routes, upstreams } from '../kinds.ts'
+import { errorShareMax, hasManyErrors, sumRejections } from '../../../reports/traffic-terms.ts'
+import { type Kind, pathOf, pluralOf, routes, services, upstreams } from '../kinds.ts'
 import { ForWriters } from '../parts/for-writers.tsx'
 import { type Problem, ProblemNote, readProblems } from '../parts/problems.tsx'
 import { Shortened } from '../parts/shortened.tsx'
@@ -17,7 +17,7 @@ import { currentLocation, href, hrefWith } from '../state/page-location.ts'
 import { readRouteTraffic } from '../state/route-traffic.ts'
 import { filterTerm } from '../words/filter.ts'
 import { nodeName } from '../words/node-name.ts'
-import { capitalized, counted, formatAmount, formatInteger, listed } from '../words/numbers.ts'
+import { capitalized, counted, formatAmount, formatInteger, listed, percent } from '../words/numbers.ts'
 import { type Column, columnsOf, detailOf, explainLinkOf, type LiveData } from './columns.tsx'
 import { type RowWindow, readWindow, rowsPerPage } from './list-rows.ts'
 
@@ -43,8 +43,12 @@ export function ListView({ kind }: { readonly kind: Kind }) {
   const pages = [Math.floor(from / rowsPerPage), Math.floor((to - 1) / rowsPerPage)] as const
   const key = [q, sort, ...pages].join()
   // Reload the rows when their order may change: when the set of failing routes, or the number of routes with
-  // traffic, changes.
-  const order = `${failingRouteIds(liveData.data).sort()} ${liveData.data?.traffic?.size}`
+  // traffic, changes, or a share of rejections that the list is sorted or filtered by.
+  const shares = [...(liveData.data?.rejections ?? [])].map(
+    ([id, one]) => id + percent(one.count, one.requests),
+  )
+  const byShare = /rejected/i.test(sort + q) && shares.sort()
+  const order = `${failingRouteIds(liveData.data).sort()} ${liveData.data?.traffic?.size} ${byShare}`
   const rows = useLoad(
     async () => ({ key, ...(await readWindow(kind, q, sort, pages)) }),
     [key, revision.value, order],
@@ -113,10 +117,12 @@ export function ListView({ kind }: { readonly kind: Kind }) {
             {shown.total > total ? `The first ${formatInteger(total)} of ` : ''}
             {counted(shown.total, kind.noun)}.{' '}
             {sort === 'traffic' && `Routes with more than ${errorShareMax * 100}% errors are listed first.`}{' '}
+            {liveData.data?.rejections &&
+              'Rejected is the share that the gateway refused with 4xx in the last 5 minutes. '}
             {kind === routes && (
               <span class="wide">
                 Press <kbd>e</kbd> to explain a request to the selected route. Filters:{' '}
-                <code>tag:shop service:orders errors:&gt;1</code>
+                <code>tag:shop service:orders errors:&gt;1 rejected:&gt;50</code>
               </span>
             )}
           </p>
@@ -132,6 +138,10 @@ async function readLiveData(kind: Kind): Promise<LiveData> {
     const { data, unanswered } = await read<UpstreamList>('/cluster/upstreams')
     return { health: byId(data), unanswered }
   }
+  if (kind === services) {
+    const { data, unanswered } = await readRouteTraffic()
+    return { rejections: sumRejections(data, 'service'), unanswered }
+  }
   if (kind !== routes) return {}
   const [{ data, unanswered }, { recent }] = await Promise.all([
     readRouteTraffic(),
@@ -141,6 +151,7 @@ async function readLiveData(kind: Kind): Promise<LiveData> {
     unanswered,
     rate: recent.requests_per_s,
     traffic: byId(data),
+    rejections: sumRejections(data, 'id'),
     highestRate: data.reduce((most, route) => Math.max(most, route.requests_per_s), 0),
   }
 }
@@ -254,7 +265,7 @@ function TagLinks({
 function ColumnHead({ column, sort }: { readonly column: Omit<Column, 'cell'>; readonly sort: string }) {
   const { title, classes } = column
   const isSorted = column.sort !== undefined && column.sort === sort
-  const isDescending = sort === 'traffic' || sort.startsWith('-')
+  const isDescending = sort === 'traffic' || sort === 'rejected' || sort.startsWith('-')
   return (
     <th
       scope="col"

@@ -15,11 +15,12 @@ import { OwnedRow } from '../parts/owned-row.tsx'
 import { Shortened } from '../parts/shortened.tsx'
 import { TableHead } from '../parts/table-head.tsx'
 import { Failure, Section } from '../parts/view-heading.tsx'
-import { type RowList, read } from '../state/admin-client.ts'
+import { read } from '../state/admin-client.ts'
 import { proxyAddress, revision } from '../state/cluster.ts'
 import { keepPolling, useLoad } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
 import { href } from '../state/page-location.ts'
+import { readCredentials } from '../state/related-rows.ts'
 import { shellQuote } from '../words/curl.ts'
 import { counted, formatAmount, formatInteger, percent, withArticle } from '../words/numbers.ts'
 
@@ -125,18 +126,8 @@ export function KeyToTry({ text }: { readonly text: string }) {
 
 export function Credentials({ consumer }: { readonly consumer: Row }) {
   const path = pathOf(consumers, consumer)
-  const { data, error } = useLoad(
-    () =>
-      Promise.all(
-        credentials.value.map(async (kind) => ({
-          kind,
-          ...(await read<RowList>(`${path}/${kind.path}`, { sort: '-created_at' })),
-        })),
-      ),
-    [revision.value, credentials.value],
-  )
-  const rows = data?.flatMap(({ kind, data }) => data.map((row) => ({ kind, row }))) ?? []
-  const total = data?.reduce((sum, { total }) => sum + total, 0) ?? 0
+  const { data, error } = useLoad(() => readCredentials(consumer), [revision.value, credentials.value])
+  const { rows = [], total = 0 } = data ?? {}
   return (
     <Section
       title="Credentials and groups"

@@ -2,7 +2,7 @@
 
 import type { Row } from '../../../base/json.ts'
 import type { Change, ChangeList } from '../../../reports/cluster-activity.ts'
-import { causeOf } from '../../../reports/request-failure.ts'
+import { causeOf, detailOf as reasonOf } from '../../../reports/request-failure.ts'
 import { readPlugins } from '../forms/schema.ts'
 import {
   certificates,
@@ -29,9 +29,10 @@ import { explainLink, readRejections } from '../parts/rejections.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { failedNodes, isDatastoreUnreachable, nodes } from '../state/cluster.ts'
 import { href } from '../state/page-location.ts'
+import { readServicesOf } from '../state/related-rows.ts'
 import { canWriteKind } from '../state/rights.ts'
 import { authorOf, summarize } from '../words/change-summary.ts'
-import { parseRequest } from '../words/curl.ts'
+import { parseRequest, withoutSecrets } from '../words/curl.ts'
 import { parseFilter } from '../words/filter.ts'
 import { nodeName } from '../words/node-name.ts'
 import { capitalized, formatTimeOrDay, formatTimeWithSeconds } from '../words/numbers.ts'
@@ -64,6 +65,7 @@ const filteredViews: Readonly<Record<string, readonly string[]>> = {
   tag: listedKinds.map(({ path }) => path),
   service: [routes.path, plugins.path],
   errors: [routes.path],
+  rejected: [routes.path, services.path],
   by: ['history'],
 }
 const verbs = ['add', 'explain', 'drain', 'remove']
@@ -78,11 +80,14 @@ async function findAll(text: string): Promise<Results> {
   const pasted = parseRequest(text.replace(/^\s*explain\s+/i, ''))
   if (pasted) {
     const { method, url } = pasted
-    return {
-      words: [],
-      found: [],
-      commands: [result('explain', href('/explain', { method, url }), `${method} ${url}`)],
-    }
+    const explain = result('explain', href('/explain', { method, url }), `${method} ${url}`)
+    // The URL of a service is printed in the same form. Enter still explains the request.
+    const search = { search: withoutSecrets(url), size: maxRowsPerKind }
+    const { data } = await read<RowList>('/services', search).catch(() => ({ data: [] }))
+    const found = data.map((row) => rowResult({ kind: services, row }))
+    return found.length > 0
+      ? { words: [], found: [explain, ...found], commands: [] }
+      : { words: [], found, commands: [explain] }
   }
   const [, undone] = /^\s*undo\s+(\d{1,15})\s*$/i.exec(text) ?? []
   if (undone) return { words: [], found: [], commands: await findUndo(Number(undone)) }
@@ -105,6 +110,7 @@ async function findAll(text: string): Promise<Results> {
   const noun = verb && [...listedKinds, targets].find((kind) => kind.noun === rest[0])
   const words = rest.slice(noun ? 1 : 0)
   const [rows, others] = await Promise.all([findRows(words), findOthers(verb ? '' : words.join(' '))])
+  if (!verb) rows.push(...(await findServicesAt(words.join(' '), rows)))
   const additions =
     words.length > 0 && !noun
       ? []
@@ -117,7 +123,7 @@ async function findAll(text: string): Promise<Results> {
   ]
   return {
     words,
-    found: verb ? [] : [...others.exact, ...rows.map(rowResult), ...others.changes],
+    found: verb ? [] : [...others.exact, ...rows.map(rowResult), ...others.later],
     commands: commands.filter(({ kind }) => !verb || kind === verb),
   }
 }
@@ -178,7 +184,7 @@ function keyOf({ kind, row }: FoundRow): string {
   return String(row[kind.key ?? 'id'] ?? row.id)
 }
 
-async function findRows(words: readonly string[]): Promise<readonly FoundRow[]> {
+async function findRows(words: readonly string[]): Promise<FoundRow[]> {
   if (words.length === 0) return []
   const search = async (kind: Kind, path: string, wanted: readonly string[]) => {
     const { data } = await read<RowList>(path, { search: wanted.join(' '), size: maxRowsPerKind })
@@ -209,6 +215,28 @@ async function findRows(words: readonly string[]): Promise<readonly FoundRow[]> 
   )
 }
 
+/** Finds the other services that use `host:port`: through an upstream, or as the address of a failure. */
+async function findServicesAt(text: string, found: readonly FoundRow[]): Promise<readonly FoundRow[]> {
+  if (!/^\S+:\d+$/.test(text)) return []
+  const pools = found
+    .filter(({ kind }) => kind === upstreams)
+    .map(({ row }) => readServicesOf(String(row.name)))
+  const [failures, ...users] = await Promise.all([readRejections({ status: '5xx' }), ...pools])
+  const failed = failures.data.flatMap(({ address, service }) => (address === text && service) || [])
+  const ids = [...new Set([...users.flat(), ...failed].map(({ id }) => id))]
+  const others = ids.filter((id) => !found.some(({ row }) => row.id === id)).slice(0, maxRowsPerKind)
+  const { data } = await read<RowList>('/services', { search: '', id: others.join() })
+  return data.map((row) => ({ kind: services, row }))
+}
+
+/** Finds the recorded requests with this id, or from this client address. */
+async function findRequests(text: string) {
+  if (/^[\da-f]{8,32}$/.test(text)) return readRejections({ id: text })
+  // The Admin API rejects text that only looks like an address.
+  const mayBeAddress = /^(\d+(\.\d+){3}|[\da-f]*:[\da-f]*:[\da-f:.]*)$/.test(text)
+  return mayBeAddress ? readRejections({ client: text }).catch(() => undefined) : undefined
+}
+
 function rowResult({ kind, row }: FoundRow): Result {
   return {
     kind: kind.noun,
@@ -225,26 +253,27 @@ async function findChanges(text: string, isNumber: boolean): Promise<readonly Ch
   return change ? [change] : []
 }
 
-/** Rejected requests, nodes and a change with this number are `exact`, and come before the rows. */
-async function findOthers(text: string): Promise<Record<'exact' | 'changes', readonly Result[]>> {
-  if (text === '') return { exact: [], changes: [] }
+/** Requests with this id, nodes and a change with this number are `exact`, and come before the rows. */
+async function findOthers(text: string): Promise<Record<'exact' | 'later', readonly Result[]>> {
+  if (text === '') return { exact: [], later: [] }
   const isNumber = /^\d{1,15}$/.test(text)
-  const [rejections, changes] = await Promise.all([
-    /^[\da-f]{8,32}$/.test(text) ? readRejections({ id: text }) : undefined,
-    findChanges(text, isNumber),
-  ])
+  const [rejections, changes] = await Promise.all([findRequests(text), findChanges(text, isNumber)])
   const members = nodes.peek().filter(({ name }) => isNodeNamed(name, text))
+  const isId = !/[.:]/.test(text)
+  const causes = Map.groupBy(rejections?.data ?? [], (one) =>
+    isId ? one : [one.route?.id, causeOf(one), reasonOf(one)].join(),
+  )
+  const requests = [...causes.values()]
+    .flatMap((alike) => alike.slice(0, 1))
+    .slice(0, isId ? maxRowsPerKind : 2 * maxRowsPerKind)
+    .map((one) => {
+      const detail = [causeOf(one), reasonOf(one) ?? [], `at ${formatTimeWithSeconds(one.at)}`]
+        .flat()
+        .join(', ')
+      return result('request', explainLink(one), `${one.method} ${one.host}${one.path}`, detail)
+    })
   const exact = [
-    ...(rejections?.data ?? [])
-      .slice(0, maxRowsPerKind)
-      .map((one) =>
-        result(
-          'request',
-          explainLink(one),
-          `${one.method} ${one.host}${one.path}`,
-          `${causeOf(one)}, at ${formatTimeWithSeconds(one.at)}`,
-        ),
-      ),
+    ...(isId ? requests : []),
     ...members
       .slice(0, maxRowsPerKind)
       .map(({ name, address, status }) =>
@@ -252,7 +281,9 @@ async function findOthers(text: string): Promise<Record<'exact' | 'changes', rea
       ),
   ]
   const found = changes.map(changeResult)
-  return isNumber ? { exact: [...found, ...exact], changes: [] } : { exact, changes: found }
+  return isNumber
+    ? { exact: [...found, ...exact], later: [] }
+    : { exact, later: [...(isId ? [] : requests), ...found] }
 }
 
 function changeResult(change: Change): Result {

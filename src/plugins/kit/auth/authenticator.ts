@@ -12,6 +12,7 @@ import { isUuid } from '../../../model/tables/uuid.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
+import type { NotedRequest } from '../../api/shipped.ts'
 import { FailureLog } from '../failure-log.ts'
 import { PerRequest } from '../per-request.ts'
 import { hiddenCredentials } from './hidden-credentials.ts'
@@ -50,8 +51,11 @@ export class Denial {
   readonly parameter: string | undefined
   /** The message for an error template, if `body` has no `message`. */
   readonly errorText: string | undefined
+  /** The credential that the request refers to, although it fails the check. */
+  readonly claimed: Row | undefined
 
-  constructor(body: JsonObject, parameter?: string, errorText?: string) {
+  constructor(body: JsonObject, parameter?: string, errorText?: string, claimed?: Row) {
+    this.claimed = claimed
     this.body = body
     this.parameter = parameter
     this.errorText = errorText
@@ -108,12 +112,13 @@ export class Authenticator {
     if (config.anonymous !== null && request.credential) return undefined
     const hidden = hiddenCredentials.get(request)
     return andThen(find(), (found) => {
-      const reject = (reason: string | Denial) => {
+      const reject = (reason: string | Denial, claimed?: Row) => {
         hiddenCredentials.set(request, hidden)
-        return this.#reject(request, config, tools, reason)
+        return this.#reject(request, config, tools, reason, claimed)
       }
-      if (typeof found === 'string' || found instanceof Denial) return reject(found)
-      if (hasExpired(found, this.#clock.now())) return reject(unauthorized)
+      if (typeof found === 'string') return reject(found)
+      if (found instanceof Denial) return reject(found, found.claimed)
+      if (hasExpired(found, this.#clock.now())) return reject(unauthorized, found)
       // Users of a directory have no consumer.
       const owner = found.consumer ? tools.catalog.one(consumers, byId, found.consumer as string) : undefined
       return andThen(owner, (consumer) => {
@@ -128,15 +133,21 @@ export class Authenticator {
   }
 
   #reject(
-    request: PluginRequest,
+    request: NotedRequest,
     { anonymous, realm }: AuthenticationConfig,
     { catalog, explain }: Tools,
     reason: string | Denial,
+    claimed: Row | undefined,
   ): undefined | Promise<undefined> {
     if (anonymous === null) {
       const { body, parameter, errorText } = reason instanceof Denial ? reason : { body: reason }
       const rejection = new Refusal(401, body, challengeHeader(this.#scheme, realm, parameter))
       if (errorText) withErrorText(rejection.answer, errorText)
+      const message = typeof body === 'string' ? body : (errorText ?? body.message ?? body.error_description)
+      request.denial = {
+        message: message as string | undefined,
+        claimedConsumer: (claimed?.consumer ?? undefined) as string | undefined,
+      }
       throw rejection
     }
     return andThen(findConsumer(catalog, anonymous), (consumer) => {

@@ -154,12 +154,12 @@ export const jwt = defineShippedPlugin({
       return andThen(catalog.one(credentials, byKey, key), (credential): Row | Denial => {
         if (!credential) return invalid(`No credentials found for given '${claim}'`)
         if (isWanted?.(credential) === false) return invalid('Invalid consumer')
-        if (credential.algorithm !== token.algorithm) return invalid('Invalid algorithm')
+        if (credential.algorithm !== token.algorithm) return invalid('Invalid algorithm', credential)
         const verify = verifierOf(credential, config.secret_is_base64, vaults)
-        if (verify === unusable) return invalid('Invalid key/secret')
-        if (!tokens.isSigned(token, verify)) return invalid('Invalid signature')
+        if (verify === unusable) return invalid('Invalid key/secret', credential)
+        if (!tokens.isSigned(token, verify)) return invalid('Invalid signature', credential)
         const errors = validateClaims(token, config, host.clock.now())
-        if (errors) return new Denial(errors, invalidToken, describeClaimErrors(errors))
+        if (errors) return new Denial(errors, invalidToken, describeClaimErrors(errors), credential)
         request.callerToken = token.text
         request.verifiedJwt = token.text
         if (config.upstream_headers_names) passClaims(request, config, token.claims)
@@ -222,8 +222,8 @@ interface TokenConfig extends JsonObject, ClaimHeaderConfig {
 
 const invalidToken = 'error="invalid_token"'
 
-function invalid(message: string): Denial {
-  return new Denial({ message }, invalidToken)
+function invalid(message: string, claimed?: Row): Denial {
+  return new Denial({ message }, invalidToken, undefined, claimed)
 }
 
 /**

@@ -28,7 +28,7 @@ const others =
 const rowsOf = (names: string) => `(/(${names})(/\\*)?){1,2}`
 const anyRows = rowsOf(`${ofConsumers}|${others}`)
 const reports =
-  'positions|events|changes|traffic|traffic/routes|traffic/responses|refusals|problems|upstreams|targets'
+  'positions|events|changes|traffic|traffic/(routes|responses|jumps)|refusals|problems|upstreams|targets'
 
 /** The first role that may call an operation. The first matching line counts, and `*` is a parameter. */
 const table: readonly (readonly [operation: string, role: Role])[] = [

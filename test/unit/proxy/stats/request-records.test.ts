@@ -1,10 +1,12 @@
 // The records that a worker keeps and logs for failed requests.
 import { expect } from 'chai'
 import type { LogFields } from '../../../../src/base/logs/logger.ts'
+import { NodeFailures } from '../../../../src/features/requests/failures.ts'
 import { fitMessage } from '../../../../src/features/requests/record-messages.ts'
 import { recordOf } from '../../../../src/proxy/stats/ended-request.ts'
 import { FailureLog } from '../../../../src/proxy/stats/failure-log.ts'
 import { RecentRejections } from '../../../../src/proxy/stats/recent-rejections.ts'
+import type { RequestRecord } from '../../../../src/reports/request-record.ts'
 import { requestRecord } from '../../../../src/reports/request-schemas.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { endedRequest } from '../../../support/proxy/ended-request.ts'
@@ -76,6 +78,54 @@ describe('RecentRefusals', () => {
   it('gives half of the capacity to the newest requests, however many routes have failed before', () => {
     const routes = Array.from({ length: 600 }, (_, i) => [1, 502, `old-${i}`] as const)
     expect(keptAfter(...routes, [250, 502, 'new'])['502 new']).to.equal(250)
+  })
+})
+
+describe("a node's last rejection of each consumer", () => {
+  const verified = (id: string) => endedRequest(429, 'a', { consumerRow: { id } })
+  const claimed = (id: string) =>
+    endedRequest(401, 'a', { denial: { message: 'Invalid signature', claimedConsumer: id } })
+  const many = <T>(count: number, create: (id: string) => T) =>
+    Array.from({ length: count }, (_, i) => create(`c${i}`))
+
+  /** Each list goes to another worker. Returns a function for the statuses that the node lists. */
+  function nodeWith(...lists: readonly ReturnType<typeof endedRequest>[][]) {
+    const workers = lists.map((requests) => {
+      const worker = new RecentRejections()
+      for (const request of requests) worker.record(request)
+      return worker
+    })
+    const collect = async (
+      _method: string,
+      _args: unknown,
+      add: (taken: readonly RequestRecord[]) => void,
+    ) => {
+      for (const worker of workers) add(worker.take())
+    }
+    const node = new NodeFailures({ collect } as never, new ManualClock())
+    node.start()
+    return async (consumer: string, withClaimed = true) => {
+      const found = await node.answers.refusals?.({ filter: { consumer: [consumer], withClaimed } })
+      return (found as RequestRecord[]).map(({ status }) => status)
+    }
+  }
+
+  it('survives a flood of anonymous requests, and of claims to be that consumer or others', async () => {
+    const flood = () => many(1500, () => endedRequest(429, 'a'))
+    const find = nodeWith([
+      verified('bob'),
+      ...many(1500, claimed),
+      claimed('bob'),
+      ...many(200, claimed),
+      ...flood(),
+    ])
+    expect([await find('bob'), await find('bob', false)]).to.deep.equal([[429, 401], [429]])
+  })
+
+  it('is kept for 1,000 consumers of all workers together', async () => {
+    const all = many(1001, verified)
+    const find = nodeWith(all.slice(0, 500), all.slice(500))
+    expect([await find('c0'), await find('c1')]).to.deep.equal([[], [429]])
   })
 })
 

@@ -1,0 +1,66 @@
+// Decides which routes' rejections have jumped, for the Admin UI and `troop status`.
+import { fractionOf, minRequests, riseStrength, type Share } from '../../admin/history/regression-check.ts'
+import { kindKey, type RejectionKind } from '../../proxy/stats/rejection-counts.ts'
+import type { Period, RejectionSeries } from './rejection-history.ts'
+import { minuteMs } from './traffic-samples.ts'
+
+export interface Jump extends RejectionKind {
+  /** The period in which the jump began. */
+  readonly start: Period
+  /** The start of the last period before the jump. */
+  readonly steadyAt: number
+  readonly before: Share
+  readonly after: Share
+}
+
+/** A share also rises when accepted traffic falls, so the rejections per second must grow by this factor. */
+const minRateFactor = 1.5
+
+/**
+ * Returns at most one jump for each route, the largest first. A share compares the rejections of one kind
+ * with the accepted requests, so a flood of another kind does not dilute it.
+ * @param series  from all nodes
+ */
+export function findJumps(series: RejectionSeries, nowMs: number): Jump[] {
+  const jumps = [...Map.groupBy(series, kindKey).values()].flatMap((parts) => {
+    const { route, plugin, consumer } = parts[0] as RejectionKind
+    const found = findJump(mergePeriods(parts.flatMap(({ periods }) => periods)), nowMs)
+    return found ? { route, plugin, consumer, ...found } : []
+  })
+  const rise = ({ before, after }: Jump) => fractionOf(after) - fractionOf(before)
+  jumps.sort((one, other) => rise(other) - rise(one))
+  return jumps.filter((jump) => jump === jumps.find(({ route }) => route === jump.route))
+}
+
+/** Splits the periods where the shares before and after differ most clearly. */
+function findJump(periods: readonly Period[], nowMs: number): Omit<Jump, keyof RejectionKind> | undefined {
+  const calm = periods.findLastIndex(({ rejected, accepted }) => rejected === 0 && accepted >= minRequests)
+  const lastStart = periods.findLastIndex((_, i) => shareOf(periods.slice(i)).requests >= minRequests)
+  const latest = shareOf(periods.slice(lastStart))
+  const splits = periods.flatMap((start, i) => {
+    if (i === 0 || i <= calm || start.rejected === 0) return []
+    const [before, after] = [shareOf(periods.slice(0, i)), shareOf(periods.slice(i))]
+    const rateBefore = before.count / (start.at - (periods[0] as Period).at)
+    const isFaster = after.count / Math.max(minuteMs, nowMs - start.at) >= minRateFactor * rateBefore
+    // The jump is over once the latest share is closer to the earlier one.
+    const goesOn = 2 * fractionOf(latest) > fractionOf(before) + fractionOf(after)
+    const strength = isFaster && goesOn ? riseStrength('refusals', before, after) : 0
+    return strength > 0 ? { start, steadyAt: (periods[i - 1] as Period).at, before, after, strength } : []
+  })
+  return splits.sort((one, other) => other.strength - one.strength)[0]
+}
+
+/** Adds up the same minute of several nodes. Returns the oldest period first. */
+function mergePeriods(all: readonly Period[]): Period[] {
+  const merged = [...Map.groupBy(all, ({ at }) => at)].map(([at, parts]) => {
+    const { count, requests } = shareOf(parts)
+    const position = Math.max(...parts.map((part) => part.position))
+    return { at, rejected: count, accepted: requests - count, position }
+  })
+  return merged.sort((one, other) => one.at - other.at)
+}
+
+function shareOf(periods: readonly Period[]): Share {
+  const sum = (of: 'rejected' | 'accepted') => periods.reduce((total, period) => total + period[of], 0)
+  return { count: sum('rejected'), requests: sum('rejected') + sum('accepted') }
+}
