@@ -121,7 +121,7 @@ const parts: Readonly<Record<string, Part>> = {
     ],
     needs: ['chromium', 'chromium-headless-shell', 'nginx'],
     files: ['clients/{page-*,browser,admin-api,compression,openid-connect}'],
-    except: ['clients/page-{editing,cluster}'],
+    except: ['clients/page-editing'],
   },
   // Keycloak, oauth2-proxy, OpenLDAP, Authlib, Pebble and Vault.
   identity: {
@@ -291,7 +291,7 @@ const parts: Readonly<Record<string, Part>> = {
     files: [
       'system/plugins/{credentials,canary,lua-gates}',
       'system/admin/{config-atomicity,shadow-verdicts,shadow-validation,shared-commits}',
-      'system/hybrid/{size,sponsored-size,cache-under-load}',
+      'system/hybrid/{size,sponsored-size,stuck,cache-under-load}',
       'clients/{many-writers,rolling-replacement,sponsored-replacement}',
     ],
   },
