@@ -132,12 +132,14 @@ export const traffic = fromAllNodes.extend({
 })
 export type Traffic = z.infer<typeof traffic>
 
+const share = z.object({ count, requests: count })
+
 const routeTraffic = recentTraffic.extend({
   id: text,
   service: textOrNull.describe("the id of the route's service"),
-  rejections: z
-    .object({ count, requests: count })
-    .describe('how many requests the gateway rejected with 4xx; both numbers omit nodes before 0.10.0'),
+  rejections: share.describe(
+    'how many requests the gateway rejected with 4xx; both numbers omit nodes before 0.10.0',
+  ),
 })
 export type RouteTraffic = z.infer<typeof routeTraffic>
 
@@ -155,9 +157,7 @@ const precedingChange = z.object({
 })
 export type PrecedingChange = z.infer<typeof precedingChange>
 
-const rejectedShare = z
-  .object({ count, requests: count })
-  .describe('the rejections, and their sum with the accepted requests')
+const rejectedShare = share.describe('the rejections, and their sum with the accepted requests')
 
 export const rejectionJump = z.object({
   route: z.object({ id: text, name: textOrNull }),
@@ -172,7 +172,8 @@ export const rejectionJump = z.object({
 export type RejectionJump = z.infer<typeof rejectionJump>
 
 export const rejectionJumpList = fromAllNodes.extend({
-  data: listOf(rejectionJump).describe('largest first'),
+  data: listOf(rejectionJump).describe('those of consumers first, and then the largest'),
+  omitted: count.describe('the further jumps that were found'),
 })
 export type RejectionJumpList = z.infer<typeof rejectionJumpList>
 

@@ -75,7 +75,7 @@ export function detailOf(record: RequestRecord): string | undefined {
   if (record.violation || reason !== null) return violationOf(record)
   if (plugin === 'acl') return status === 403 ? 'Not in an allowed group, or in a denied one' : undefined
   if (plugin === 'ip-restriction') return `The address ${client} is not allowed`
-  return plugin && status === 429 ? 'A limit is used up' : denial
+  return plugin && plugin !== 'request-termination' && status === 429 ? 'A limit is used up' : denial
 }
 
 /** Returns a sentence about the likely cause; it is empty if there is nothing to add. */

@@ -117,6 +117,7 @@ describe('Admin UI with rejected requests', () => {
     ] as const)
       changes[route] = (await cluster.ask(request, body)).headers.get('x-troop-position')
     await cluster.ask('POST /consumers', { username: 'unrelated' })
+    await cluster.ask('POST /consumers/bob/basic-auth', { username: 'bob', password: 'unrelated' })
     const statuses = []
     for (const [route, init] of Object.entries(customers)) statuses.push(...(await send(route, 30, init)))
     expect(statuses).to.deep.equal([401, 403, 429, 403, 400])
@@ -228,7 +229,7 @@ describe('Admin UI with rejected requests', () => {
     const quotas = page.getByRole('region', { name: 'Quotas' })
     const [first, items] = [quotas.getByRole('listitem').first(), quotas.getByRole('listitem')]
     await first.getByText('year: 0 of 30 left').waitFor()
-    await quotas.getByText('10 of 14, used-up ones first', { exact: true }).waitFor()
+    await quotas.getByText('10 of 15, used-up ones first', { exact: true }).waitFor()
     const scopes = (await items.allInnerTexts()).map((text) => /route (\w+)/.exec(text)?.[1])
     expect(scopes).to.deep.equal(['metered', ...Array.from({ length: 9 }, (_, i) => `a${i + 1}`)])
     await inspect(page, 'rejections-quotas')
@@ -268,6 +269,14 @@ describe('Admin UI with rejected requests', () => {
     await page.locator('#find').fill('127.0.0.1')
     await page.getByText('The address 127.0.0.1 is not allowed').waitFor()
     await inspect(page, 'rejections-search')
+  })
+
+  it('forgets the rejections of a deleted consumer on all nodes', async () => {
+    const recorded = async () =>
+      (await cluster.ask('GET /cluster/refusals')).body.data.map(JSON.stringify).join()
+    expect(await recorded()).to.include('"vera"')
+    await cluster.ask('DELETE /consumers/vera')
+    expect(await recorded()).to.not.include('"vera"')
   })
 
   it('shows the problems on the first screen of a phone, and closes the menu with Escape', async () => {

@@ -176,7 +176,8 @@ export interface RejectionOrigin {
 
 /**
  * Returns the last change to the route, to the plugin where it applies to the route, or to the consumer and
- * its credentials. The route's creation does not count, since the route accepted requests after it.
+ * its credentials. New tags and new credentials cannot cause rejections. The route's creation ends the
+ * search, since the route accepted requests after it.
  */
 export async function findPrecedingChange(
   log: ChangeLog,
@@ -188,15 +189,18 @@ export async function findPrecedingChange(
   const condition = sql`${isWithin({ after, until })} and (${sql.join(mentions, sql` or `)})`
   const isFor = (column: string, id: string | null) =>
     sql`coalesce(image ->> ${column} = ${id}, image ->> ${column} is null)`
+  const contentOf = (image: string) => sql`nullif(change -> ${image}::text, 'null') - 'tags' - 'updated_at'`
   const [found] = await log.select<PrecedingChange & { isCreation: boolean }>(sql`
       select ${lastOfEvent} as position, (change ->> 'at')::bigint as at, change ->> 'actor' as actor,
         change ->> 'entity' as entity, change ->> 'operation' as operation, "isCreation"
       from (select position, first, body::jsonb as change from events where ${condition} offset 0) event,
         lateral (values (change -> 'old'), (change -> 'new')) images(image),
         lateral (select image ->> 'id' = ${route} and change ->> 'operation' = 'create' as "isCreation") flags
-      where case when change ->> 'entity' = ${gatewayTables.plugins.name}
+      where ${contentOf('old')} is distinct from ${contentOf('new')} and case when change ->> 'entity' = ${gatewayTables.plugins.name}
         then image ->> 'name' = ${plugin} and ${isFor('route', route)} and ${isFor('service', service)}
           and ${isFor('consumer', consumer)}
+        when change ->> 'operation' = 'create' and change ->> 'entity' !~ '(acls|consumer_group_consumers)$'
+        then "isCreation"
         else image ->> 'id' in (${route}, ${consumer}) or image ->> 'consumer' = ${consumer} end
       order by first desc, "isCreation" desc, event.position limit 1`)
   if (!found || found.isCreation) return undefined

@@ -1,5 +1,6 @@
 // The entity types ("kinds") that the Admin UI lists and edits. Their fields come from the Admin API's
 // schemas, and so do the credential types of consumers, since plugins declare them.
+
 import { signal } from '@preact/signals'
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import type { CredentialEntity } from '../../reports/credential-entities.ts'
@@ -218,7 +219,8 @@ const credentialOverrides = new Map<string, Partial<Kind>>([
 
 /** Shows the last four characters only for a long key, since they would reveal too much of a short one. */
 function keyName(key: string): string {
-  return key.length < 16 ? 'key' : `key ending in ${key.slice(-4)}`
+  // A read-only user gets a mask in place of the key.
+  return key.length < 16 || key.startsWith('******') ? 'key' : `key ending in ${key.slice(-4)}`
 }
 
 /** The credential types. Empty until they have been loaded from the Admin API. */

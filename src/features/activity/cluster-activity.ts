@@ -51,6 +51,7 @@ import {
   noProxy,
 } from './node-activity.ts'
 import { responsesOfNode } from './node-responses.ts'
+import { rejectionKind, seriesMax } from './rejection-history.ts'
 import { findJumps, type Jump } from './rejection-jumps.ts'
 import { minuteMs, type RecentCounts, recentMinutes } from './traffic-samples.ts'
 
@@ -191,10 +192,17 @@ export class ClusterActivity implements ActivityView {
   /** @param limitMs  how long to wait for other nodes; default: as for any report */
   async rejectionJumps(limitMs?: number): Promise<RejectionJumpList> {
     const { route, clock } = this.#deps
-    const { replies, unanswered } = await this.#queryAll('rejection-series', {}, limitMs)
-    const series = replies.flatMap(([, reply]) => reply).filter((kind) => route(kind.route))
-    const jumps = findJumps(series, clock.now()).slice(0, jumpsMax)
-    return { data: await Promise.all(jumps.map((jump) => this.#describeJump(jump))), unanswered }
+    const find = async (params: ActivityParams) => {
+      const { replies, unanswered } = await this.#queryAll('rejection-series', params, limitMs && limitMs / 2)
+      const series = replies.flatMap(([, reply]) => reply).filter((kind) => route(kind.route))
+      return { jumps: findJumps(series, clock.now()), unanswered }
+    }
+    // The first replies lack the accepted requests of the nodes that have rejected nothing.
+    const suspected = await find({})
+    const kinds = suspected.jumps.slice(0, seriesMax).map((jump) => rejectionKind.parse(jump))
+    const { jumps, unanswered } = kinds.length > 0 ? await find({ kinds }) : suspected
+    const data = await Promise.all(jumps.slice(0, jumpsMax).map((jump) => this.#describeJump(jump)))
+    return { data, omitted: jumps.length - data.length, unanswered }
   }
 
   /** A jump is also reported if Postgres is slow or unreachable, but without its change. */
@@ -210,7 +218,7 @@ export class ClusterActivity implements ActivityView {
     const key = [route, plugin, steadyAt, start.position].join()
     // The traffic of the last steady period may have ended before the change, or followed it closely.
     const origin = { route, service: this.#serviceOf(route), plugin, consumer, sinceMs: steadyAt - minuteMs }
-    const search = this.#causes.get(key) ?? this.#deps.findChange({ ...origin, until: start.position })
+    const search = this.#causes.get(key) ?? this.#deps.findChange({ ...origin, until: start.position ?? 0 })
     this.#causes.set(key, search)
     let change: PrecedingChange | null = null
     const found = search.then(

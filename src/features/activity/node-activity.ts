@@ -17,7 +17,7 @@ import { addressFailure, outage, standbyUses } from '../../reports/cluster-activ
 import type { NodeLoad } from '../../reports/node-reports.ts'
 import { type RowProblem, rowProblem } from '../../reports/row-problem.ts'
 import { hasManyErrors } from '../../reports/traffic-terms.ts'
-import { RejectionHistory, rejectionSeries } from './rejection-history.ts'
+import { RejectionHistory, rejectionKind, rejectionSeries } from './rejection-history.ts'
 import {
   minuteMs,
   nodeResponses,
@@ -76,6 +76,8 @@ export type ActivityReply<Method extends ActivityMethod> = z.infer<(typeof activ
 const activityParams = z.object({
   /** The id of a route or an upstream. */
   id: z.string().exactOptional(),
+  /** The kinds of rejections to report, even if the node has none of them. */
+  kinds: z.array(rejectionKind).exactOptional(),
   /** The start of the period in which responses are counted. */
   sinceMs: z.number().exactOptional(),
   /** Older open requests do not count. It is an age, since the clocks of nodes can differ. */
@@ -142,7 +144,7 @@ export class NodeActivity {
   }
 
   async handleQuery(method: ActivityMethod, params: unknown): Promise<ActivityReply<ActivityMethod>> {
-    const { id, sinceMs = 0, openMs } = activityParams.parse(params)
+    const { id, sinceMs = 0, openMs, kinds } = activityParams.parse(params)
     if (method === 'arrivals') return this.#deps.arrivals()
     if (method === 'problems') return this.#deps.problems()
     const openSinceMs = openMs === undefined ? sinceMs : this.#deps.clock.now() - openMs
@@ -160,7 +162,7 @@ export class NodeActivity {
           .readRoutes()
           .map((route) => ({ ...route, rejected: this.#rejections.countRecent(route.id) }))
       case 'rejection-series':
-        return this.#rejections.read()
+        return this.#rejections.read(kinds)
       case 'responses':
         return { ...this.#samples.readSince(sinceMs), open }
     }

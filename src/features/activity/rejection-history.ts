@@ -1,39 +1,61 @@
 // This node's rejections in the last hour, by kind and minute.
 import { z } from 'zod'
-import { kindKey, type RejectionCount } from '../../proxy/stats/rejection-counts.ts'
+import {
+  kindKey,
+  positionsMax,
+  type RejectionCount,
+  type RejectionKind,
+} from '../../proxy/stats/rejection-counts.ts'
 import { requestsIn, routesMax } from '../../proxy/stats/traffic-counts.ts'
 import { recordText } from '../../reports/record-text.ts'
 import { minuteMs, minutesMax, recentMinutes, type TrafficSamples } from './traffic-samples.ts'
 
-/** A minute or a part of one. `position` is the change number at its last or its very first rejection. */
-const period = z.object({ at: z.number(), rejected: z.number(), accepted: z.number(), position: z.int() })
+/**
+ * A part of a minute, which begins with the first rejection at the change number `position`. The part before
+ * any rejection has the position 0, and a minute without rejections has none.
+ */
+const period = z.object({
+  minute: z.number(),
+  at: z.number(),
+  position: z.int().nullable(),
+  rejected: z.number(),
+  accepted: z.number(),
+})
 export type Period = z.infer<typeof period>
 
+export const rejectionKind = z.object({
+  route: z.string(),
+  plugin: z.string().overwrite(recordText).nullable(),
+  consumer: z.string().nullable(),
+  isLimit: z.boolean(),
+})
+
 /** Wire format: fields may only be added. */
-export const rejectionSeries = z.array(
-  z.object({
-    route: z.string(),
-    plugin: z.string().overwrite(recordText).nullable(),
-    consumer: z.string().nullable(),
-    periods: z.array(period),
-  }),
-)
+export const rejectionSeries = z.array(rejectionKind.extend({ periods: z.array(period) }))
 export type RejectionSeries = z.infer<typeof rejectionSeries>
 
-interface Kind {
-  readonly first: { -readonly [Name in keyof RejectionCount]: RejectionCount[Name] }
-  /** The sample with the first rejection, and when the node collected it. */
-  readonly origin: { readonly minute: number; readonly collectedAt: number }
-  consumer: string | null
-  readonly minutes: Map<number, { readonly count: number; readonly position: number }>
+interface Part {
+  readonly at: number
+  readonly position: number
+  /** When the node first collected it. */
+  readonly collectedAt: number
+  count: number
+  /** The requests that the route had accepted in the minute before the part began. */
+  acceptedBefore: number
 }
 
-/** The Admin UI polls all nodes, and a series takes up to 4 kB. */
-const seriesMax = 30
+interface History {
+  /** It has the last consumer that was rejected. */
+  readonly kind: RejectionKind
+  readonly minutes: Map<number, Part[]>
+}
+
+/** The Admin UI polls all nodes, and a series usually takes up to 10 kB. */
+export const seriesMax = 30
 
 export class RejectionHistory {
   readonly #samples: TrafficSamples
-  readonly #byRoute = new Map<string, Map<string, Kind>>()
+  readonly #byRoute = new Map<string, Map<string, History>>()
 
   constructor(samples: TrafficSamples) {
     this.#samples = samples
@@ -44,21 +66,28 @@ export class RejectionHistory {
     const { minute } = this.#samples
     const earlier = counts.map(({ route }) => this.#samples.requestsSoFar(route) - this.#sum(route, minute))
     for (const [i, added] of counts.entries()) {
-      const { route, at, count, position, consumer } = added
+      const { route, plugin, consumer, isLimit, key, at, position } = added
       if (!this.#byRoute.has(route) && this.#byRoute.size >= routesMax) this.#dropQuietRoutes()
-      const kinds = this.#byRoute.get(route) ?? new Map<string, Kind>()
-      const kind: Kind = kinds.get(kindKey(added)) ?? {
-        first: { ...added, acceptedBefore: Math.max(0, earlier[i] as number) },
-        origin: { minute, collectedAt: nowMs },
-        consumer,
-        minutes: new Map(),
+      const histories = this.#byRoute.get(route) ?? new Map<string, History>()
+      const minutes = histories.get(key)?.minutes ?? new Map<number, Part[]>()
+      this.#byRoute.set(route, histories.set(key, { kind: { route, plugin, consumer, isLimit }, minutes }))
+      const parts = minutes.get(minute) ?? []
+      minutes.set(minute, parts)
+      let part = parts.find((one) => one.position === position) ?? parts[positionsMax - 1]
+      if (!part) {
+        part = {
+          at,
+          position,
+          collectedAt: nowMs,
+          count: 0,
+          acceptedBefore: Math.max(0, earlier[i] as number),
+        }
+        parts.push(part)
+        parts.sort((one, other) => one.position - other.position)
       }
-      // Each worker reports its own first rejection of a new kind.
-      if (kind.minutes.size === 0 || at < kind.origin.collectedAt)
-        kind.first.acceptedBefore += added.acceptedBefore
-      kind.consumer = consumer
-      kind.minutes.set(minute, { count: count + (kind.minutes.get(minute)?.count ?? 0), position })
-      this.#byRoute.set(route, kinds.set(kindKey(added), kind))
+      // Each worker reports its own first rejection of a new part.
+      if (part.count === 0 || at < part.collectedAt) part.acceptedBefore += added.acceptedBefore
+      part.count += added.count
     }
   }
 
@@ -79,35 +108,29 @@ export class RejectionHistory {
     return this.#sum(route, this.#recentStart)
   }
 
-  /** Returns the kinds with recent rejections, those that exceed their hourly average the most first. */
-  read(): RejectionSeries {
-    const ranked = [...this.#byRoute.values()].flatMap((kinds) =>
-      [...kinds.values()].flatMap((kind) => {
-        const recent = sumOf(kind, this.#recentStart)
-        // A scanner is anonymous, so it cannot displace the kinds that have a consumer.
-        const rank = (kind.consumer ? 2 : 0) + recent / (sumOf(kind, 0) + recentMinutes)
-        return recent > 0 ? { kind, rank } : []
-      }),
-    )
-    ranked.sort((one, other) => other.rank - one.rank)
-    return ranked.slice(0, seriesMax).map(({ kind }) => {
-      const { route, plugin } = kind.first
-      return { route, plugin, consumer: kind.consumer, periods: this.#periodsOf(kind) }
+  /** @param kinds  default: those with recent rejections that exceed their hourly average the most */
+  read(kinds: readonly RejectionKind[] = this.#risingKinds()): RejectionSeries {
+    return kinds.map((wanted) => {
+      const { kind = wanted, minutes } = this.#byRoute.get(wanted.route)?.get(kindKey(wanted)) ?? {}
+      const periods = this.#samples.read(kind.route).minutes.flatMap(({ at, counts }) => {
+        const accepted = Math.max(0, requestsIn(counts) - this.#sum(kind.route, at, at))
+        return periodsOf(at, accepted, minutes?.get(at))
+      })
+      return { ...kind, periods: periods.filter(({ rejected, accepted }) => rejected + accepted > 0) }
     })
   }
 
-  /** The minute of the first rejection is split there, so that a jump shows within that minute. */
-  #periodsOf({ first, origin, minutes }: Kind): Period[] {
-    return this.#samples.read(first.route).minutes.flatMap(({ at, counts }) => {
-      const { count: rejected = 0, position = 0 } = minutes.get(at) ?? {}
-      const accepted = Math.max(0, requestsIn(counts) - this.#sum(first.route, at, at))
-      if (at !== origin.minute) return rejected + accepted > 0 ? { at, rejected, accepted, position } : []
-      const before = Math.min(accepted, first.acceptedBefore)
-      return [
-        ...(before > 0 ? [{ at, rejected: 0, accepted: before, position: 0 }] : []),
-        { at: Math.max(at + 1, first.at), rejected, accepted: accepted - before, position: first.position },
-      ]
-    })
+  #risingKinds(): RejectionKind[] {
+    const ranked = [...this.#byRoute.values()].flatMap((histories) =>
+      [...histories.values()].flatMap((history) => {
+        const recent = sumOf(history, this.#recentStart)
+        // A scanner is anonymous, so it cannot displace the kinds that have a consumer.
+        const rank = (history.kind.consumer ? 2 : 0) + recent / (sumOf(history, 0) + recentMinutes)
+        return recent > 0 ? { kind: history.kind, rank } : []
+      }),
+    )
+    ranked.sort((one, other) => other.rank - one.rank)
+    return ranked.slice(0, seriesMax).map(({ kind }) => kind)
   }
 
   #dropQuietRoutes(): void {
@@ -125,8 +148,20 @@ export class RejectionHistory {
   }
 }
 
-function sumOf({ minutes }: Kind, from: number, to = Number.POSITIVE_INFINITY): number {
+function sumOf({ minutes }: History, from: number, to = Number.POSITIVE_INFINITY): number {
   let sum = 0
-  for (const [at, { count }] of minutes) if (at >= from && at <= to) sum += count
+  for (const [at, parts] of minutes) if (at >= from && at <= to) for (const { count } of parts) sum += count
   return sum
+}
+
+/** Splits a minute where its parts begin, so that a jump shows at once, and at the change that it follows. */
+function periodsOf(minute: number, accepted: number, parts: readonly Part[] | undefined): Period[] {
+  if (!parts) return [{ minute, at: minute, position: null, rejected: 0, accepted }]
+  const all = [{ at: minute, position: 0, count: 0, acceptedBefore: 0 }, ...parts]
+  let assigned = 0
+  return all.map(({ at, position, count }, i) => {
+    const own = Math.max(0, Math.min(accepted, all[i + 1]?.acceptedBefore ?? accepted) - assigned)
+    assigned += own
+    return { minute, at: Math.max(at, minute), position, rejected: count, accepted: own }
+  })
 }

@@ -16,19 +16,27 @@ export interface Jump extends RejectionKind {
 /** A share also rises when accepted traffic falls, so the rejections per second must grow by this factor. */
 const minRateFactor = 1.5
 
+/** A limit accepts at the start of each window, so a jump without an earlier minute needs this share. */
+const minLimitShare = 0.9
+
 /**
- * Returns at most one jump for each route, the largest first. A share compares the rejections of one kind
+ * Returns at most one jump for each route. Those of consumers come first, since any scanner can cause the
+ * others, and then those with the most additional rejections. A share compares the rejections of one kind
  * with the accepted requests, so a flood of another kind does not dilute it.
  * @param series  from all nodes
  */
 export function findJumps(series: RejectionSeries, nowMs: number): Jump[] {
   const jumps = [...Map.groupBy(series, kindKey).values()].flatMap((parts) => {
-    const { route, plugin, consumer } = parts[0] as RejectionKind
-    const found = findJump(mergePeriods(parts.flatMap(({ periods }) => periods)), nowMs)
-    return found ? { route, plugin, consumer, ...found } : []
+    const { route, plugin, consumer, isLimit } = parts[0] as RejectionKind
+    const periods = mergePeriods(parts.flatMap((part) => part.periods))
+    const found = findJump(periods, nowMs)
+    if (!found) return []
+    const isFirstWindow = isLimit && found.start.minute === periods[0]?.minute
+    if (isFirstWindow && fractionOf(found.after) < minLimitShare) return []
+    return { route, plugin, consumer, isLimit, ...found }
   })
-  const rise = ({ before, after }: Jump) => fractionOf(after) - fractionOf(before)
-  jumps.sort((one, other) => rise(other) - rise(one))
+  const excess = ({ before, after }: Jump) => after.count - fractionOf(before) * after.requests
+  jumps.sort((one, other) => Number(!one.consumer) - Number(!other.consumer) || excess(other) - excess(one))
   return jumps.filter((jump) => jump === jumps.find(({ route }) => route === jump.route))
 }
 
@@ -40,7 +48,7 @@ function findJump(periods: readonly Period[], nowMs: number): Omit<Jump, keyof R
   const splits = periods.flatMap((start, i) => {
     if (i === 0 || i <= calm || start.rejected === 0) return []
     const [before, after] = [shareOf(periods.slice(0, i)), shareOf(periods.slice(i))]
-    const rateBefore = before.count / (start.at - (periods[0] as Period).at)
+    const rateBefore = before.count / Math.max(minuteMs, start.at - (periods[0] as Period).at)
     const isFaster = after.count / Math.max(minuteMs, nowMs - start.at) >= minRateFactor * rateBefore
     // The jump is over once the latest share is closer to the earlier one.
     const goesOn = 2 * fractionOf(latest) > fractionOf(before) + fractionOf(after)
@@ -50,14 +58,22 @@ function findJump(periods: readonly Period[], nowMs: number): Omit<Jump, keyof R
   return splits.sort((one, other) => other.strength - one.strength)[0]
 }
 
-/** Adds up the same minute of several nodes. Returns the oldest period first. */
+/**
+ * Adds up the same periods of several nodes, and returns the oldest first. A node that has rejected nothing
+ * in a minute may still be accepting requests, so they join the minute's last period.
+ */
 function mergePeriods(all: readonly Period[]): Period[] {
-  const merged = [...Map.groupBy(all, ({ at }) => at)].map(([at, parts]) => {
-    const { count, requests } = shareOf(parts)
-    const position = Math.max(...parts.map((part) => part.position))
-    return { at, rejected: count, accepted: requests - count, position }
+  const merged = [...Map.groupBy(all, ({ minute }) => minute).values()].flatMap((periods) => {
+    const last = Math.max(...periods.map(({ position }) => position ?? 0))
+    return [...Map.groupBy(periods, ({ position }) => position ?? last)].map(([position, parts]) => {
+      const { count, requests } = shareOf(parts)
+      const { minute } = parts[0] as Period
+      const starts = parts.flatMap((part) => (part.position === null ? [] : part.at))
+      const at = starts.length > 0 ? Math.min(...starts) : minute
+      return { minute, at, position, rejected: count, accepted: requests - count }
+    })
   })
-  return merged.sort((one, other) => one.at - other.at)
+  return merged.sort((one, other) => one.minute - other.minute || one.position - other.position)
 }
 
 function shareOf(periods: readonly Period[]): Share {

@@ -48,6 +48,12 @@ export async function findFailures(
   }
 }
 
+/** How long the last rejection of a consumer is kept. */
+const lastRejectionMs = 86_400_000
+
+/** Bounds the memory while a file deletes consumers in bulk. */
+const deletedMax = 10_000
+
 export class NodeFailures {
   /** A node that is still starting counts as not responding. */
   readonly answers = failuresQuery.handleWith(async ({ filter, withServiceErrors }) => {
@@ -59,6 +65,8 @@ export class NodeFailures {
   readonly #clock: Clock
   #records: RequestRecord[] = []
   readonly #last = new LastRejections<RequestRecord>(({ at }) => at)
+  /** The consumers that were deleted since the last collection. */
+  readonly #deleted = new Set<unknown>()
   #timer: Timer | undefined
 
   constructor(workers: Pick<WorkerPool, 'collect'>, clock: Clock) {
@@ -77,12 +85,24 @@ export class NodeFailures {
     this.#timer?.cancel()
   }
 
-  #collect(): Promise<void> {
-    return this.#workers.collect('takeRejections', [], (taken) => {
+  /** Drops the records of a deleted consumer, which contain personal data, with the next collection. */
+  forget(consumer: unknown): void {
+    if (this.#deleted.size < deletedMax) this.#deleted.add(consumer)
+  }
+
+  async #collect(): Promise<void> {
+    const deleted = [...this.#deleted]
+    await this.#workers.collect('takeRejections', [], (taken) => {
       for (const record of taken.filter(({ status }) => isRejection(status)))
         this.#last.add(record, record.consumer?.id, record.claimed_consumer)
       this.#records = keepRecent([...this.#records, ...taken].sort((a, b) => a.at - b.at))
     })
+    const isOfDeleted = (record: RequestRecord) =>
+      this.#deleted.has(record.consumer?.id ?? record.claimed_consumer)
+    const oldest = this.#clock.now() - lastRejectionMs
+    this.#records = this.#records.filter((record) => !isOfDeleted(record))
+    this.#last.remove((record) => isOfDeleted(record) || record.at < oldest)
+    for (const consumer of deleted) this.#deleted.delete(consumer)
   }
 
   /** Returns the records that match the filter, oldest first. */

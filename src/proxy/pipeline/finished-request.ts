@@ -14,7 +14,7 @@ import type { EndedRequest } from '../stats/ended-request.ts'
 import type { FailureLog } from '../stats/failure-log.ts'
 import { holderName } from '../stats/holder.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
-import type { RecentRejections } from '../stats/recent-rejections.ts'
+import { isRejection, type RecentRejections } from '../stats/recent-rejections.ts'
 import type { RejectionCounts } from '../stats/rejection-counts.ts'
 import type { RequestWatches } from '../stats/request-watches.ts'
 import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subject-counters.ts'
@@ -76,11 +76,12 @@ export function countRequest(all: RequestCounters, finished: FinishedRequest): v
   const { route, service } = request
   if (route) routeCounts.count(route.id, status, durationMs)
   if (service) countForSubject(subjects.service.of(service.id), status, finished)
-  if (status >= 400 && status < 500 && route && finished.cause)
+  if (isRejection(status) && route && finished.cause)
     all.rejectionCounts?.count({
       route: route.id,
       plugin: finished.cause.plugin ?? null,
-      consumer: (request.consumer?.id as string | undefined) ?? request.denial?.claimedConsumer ?? null,
+      consumer: (request.consumer?.id as string | undefined) ?? request.denial?.consumer ?? null,
+      isLimit: status === 429,
       at: finished.incoming.receivedAt,
       position: finished.position ?? 0,
     })

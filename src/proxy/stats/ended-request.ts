@@ -43,6 +43,10 @@ export function filteredOf(request: EndedRequest): FilteredRequest {
   }
 }
 
+export function verifiedConsumerOf({ consumerRow, denial }: EndedRequest): unknown {
+  return consumerRow?.id ?? (denial?.isProven ? denial.consumer : undefined)
+}
+
 export function recordOf(request: EndedRequest): RequestRecord {
   const { routeRow, serviceRow, consumerRow, crowdedBy, operation, violation, upstreamMs, denial } = request
   const { path = '', authority = request.host ?? '' } = parseTarget(request.target) ?? {}
@@ -60,12 +64,12 @@ export function recordOf(request: EndedRequest): RequestRecord {
     plugin: request.plugin ?? null,
     reason: request.reason ?? null,
     address: textOrNull(request.address),
-    consumer: referenceOf(consumerRow?.id, consumerRow?.username),
+    consumer: referenceOf(verifiedConsumerOf(request), consumerRow?.username),
     ...(crowdedBy !== undefined && { crowded_by: recordText(crowdedBy) }),
     ...(operation !== undefined && { operation: recordText(operation) }),
     ...(violation !== undefined && { violation: recordText(violation) }),
     ...(denial?.message && { denial: recordText(denial.message) }),
-    ...(denial?.claimedConsumer && { claimed_consumer: denial.claimedConsumer }),
+    ...(denial?.consumer && !denial.isProven && { claimed_consumer: denial.consumer }),
     client: recordText(request.client),
     attempts: request.attempts ?? 0,
     position: request.position ?? null,

@@ -3,7 +3,7 @@
 // Invariant: failures (status 500 and above) and rejections (below 500) have separate capacities, so no
 // number of 404s can evict a 502.
 import type { RequestRecord } from '../../reports/request-record.ts'
-import { type EndedRequest, recordOf } from './ended-request.ts'
+import { type EndedRequest, recordOf, verifiedConsumerOf } from './ended-request.ts'
 
 export interface RecentCapacity {
   readonly failures: number
@@ -47,6 +47,11 @@ export class LastRejections<Entry> {
     if (entries.set(id, entry).size > consumersMax) entries.delete(entries.keys().next().value)
   }
 
+  remove(isObsolete: (entry: Entry) => boolean): void {
+    for (const entries of [this.#verified, this.#claimed])
+      for (const [id, entry] of entries) if (isObsolete(entry)) entries.delete(id)
+  }
+
   get all(): Entry[] {
     return [...this.#verified.values(), ...this.#claimed.values()]
   }
@@ -63,7 +68,7 @@ export class RecentRejections {
   record(request: EndedRequest): void {
     const { outcome: status, routeRow: route, plugin, denial } = request
     const category = categoryOf(status)
-    if (isRejection(status)) this.#last.add(request, request.consumerRow?.id, denial?.claimedConsumer)
+    if (isRejection(status)) this.#last.add(request, verifiedConsumerOf(request), denial?.consumer)
     const entry = { status, route, plugin, denial: denial?.message, request }
     if (this.#entries[category].push(entry) >= 2 * keptMax[category])
       this.#entries[category] = keepRecent(this.#entries[category])

@@ -7,6 +7,8 @@ export interface RejectionKind {
   readonly plugin: string | null
   /** The id of a verified or claimed consumer that was rejected; null for anonymous callers. */
   readonly consumer: string | null
+  /** True for 429. */
+  readonly isLimit: boolean
 }
 
 export interface Rejection extends RejectionKind {
@@ -15,15 +17,20 @@ export interface Rejection extends RejectionKind {
   readonly position: number
 }
 
-/** The first rejection of a kind, and the number of all. */
+/** The first rejection of a kind at a change number, and the number of all. */
 export interface RejectionCount extends Rejection {
+  /** See `kindKey`. */
+  readonly key: string
   count: number
   /** The requests that the route had accepted before the first rejection. */
   readonly acceptedBefore: number
 }
 
-export function kindKey({ route, plugin, consumer }: RejectionKind): string {
-  return `${route} ${plugin} ${consumer === null}`
+/** Further changes in a minute join the last count of their kind. */
+export const positionsMax = 3
+
+export function kindKey({ route, plugin, consumer, isLimit }: RejectionKind): string {
+  return `${route} ${plugin} ${consumer === null} ${isLimit}`
 }
 
 export class RejectionCounts {
@@ -37,14 +44,16 @@ export class RejectionCounts {
 
   /** @param rejection  a request that `routeCounts` has already counted */
   count(rejection: Rejection): void {
-    const { route, plugin, consumer } = rejection
-    const kinds = this.#byRoute.get(route) ?? []
-    const known = kinds.find((kind) => kind.plugin === plugin && !kind.consumer === !consumer)
-    if (known) known.count++
-    else if (kinds.length > 0 || this.#byRoute.size < 2 * routesMax) {
-      const rejected = kinds.reduce((sum, { count }) => sum + count, 1)
+    const { route, position } = rejection
+    const counts = this.#byRoute.get(route) ?? []
+    const key = kindKey(rejection)
+    const known = counts.filter((count) => count.key === key)
+    const last = known.at(-1)
+    if (last && (position <= last.position || known.length >= positionsMax)) last.count++
+    else if (counts.length > 0 || this.#byRoute.size < 2 * routesMax) {
+      const rejected = counts.reduce((sum, { count }) => sum + count, 1)
       const acceptedBefore = Math.max(0, requestsIn(this.#routeCounts.get(route) ?? []) - rejected)
-      this.#byRoute.set(route, [...kinds, { ...rejection, count: 1, acceptedBefore }])
+      this.#byRoute.set(route, [...counts, { ...rejection, key, count: 1, acceptedBefore }])
     }
   }
 

@@ -69,6 +69,7 @@ describe('the reporting on data planes in commands and the Admin API @slow', () 
       name: 'key-auth',
       instance_name: 'lock',
     })
+    await admin('PATCH', '/routes/locked', { tags: ['harmless'] })
     for (let i = 0; i < 12; i++) await near.call('/locked')
     const jump = 'rejections by key-auth on route locked jumped from 0% to 100%'
     expect(await succeed(near, 'status'))

@@ -59,7 +59,7 @@ for (const direction of ['to', 'from'])
         const [{ requests, rejections }] = (await read('/cluster/traffic/routes')).data
         expect([requests, rejections]).to.deep.equal([1, { count: 0, requests: 0 }])
         const { body } = await asker.askGateway('GET', '/cluster/traffic/jumps')
-        expect(body).to.deep.equal({ data: [], unanswered: [otherName] })
+        expect(body).to.deep.equal({ data: [], omitted: 0, unanswered: [otherName] })
         await read('/cluster/refusals?claimed=true')
       })
 

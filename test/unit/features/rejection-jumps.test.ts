@@ -3,17 +3,20 @@ import { expect } from 'chai'
 import { RejectionHistory } from '../../../src/features/activity/rejection-history.ts'
 import { findJumps } from '../../../src/features/activity/rejection-jumps.ts'
 import { minuteMs, TrafficSamples } from '../../../src/features/activity/traffic-samples.ts'
-import { RejectionCounts } from '../../../src/proxy/stats/rejection-counts.ts'
+import { RejectionCounts, type RejectionKind } from '../../../src/proxy/stats/rejection-counts.ts'
 import { BusiestCounts } from '../../../src/proxy/stats/traffic-counts.ts'
 
 const route = '00000000-0000-4000-8000-00000000000a'
 const totals = { counts: [], gatewayBuckets: [], unrouted: 0 }
 
-/** The requests of a minute in their order. A key is `ok`, or a plugin and maybe a consumer: `acl bob`. */
+/**
+ * The requests of a minute in their order. A key is `ok`, or a plugin and maybe a consumer: `acl bob`.
+ * After `@` comes the change number, which is otherwise that of the minute, from 1.
+ */
 type Minute = Readonly<Record<string, number>>
 
-/** Spreads the requests over two nodes with two workers each. The change number is that of the minute. */
-function run(minutes: readonly Minute[]) {
+/** Spreads the requests over two nodes with two workers each. */
+function run(minutes: readonly Minute[], rejectingWorkers = 4) {
   const nodes = [0, 1].map(() => {
     const samples = new TrafficSamples(0, totals)
     const workers = [new BusiestCounts(), new BusiestCounts()].map((all) => ({
@@ -23,28 +26,39 @@ function run(minutes: readonly Minute[]) {
     return { samples, workers, history: new RejectionHistory(samples) }
   })
   const workers = nodes.flatMap((node) => node.workers)
-  for (const [position, minute] of minutes.entries()) {
-    let at = position * minuteMs
+  for (const [number, minute] of minutes.entries()) {
+    let at = number * minuteMs
     for (const [kind, count] of Object.entries(minute))
       for (let i = 0; i < count; i++) {
-        const [plugin = null, consumer = null] = kind.split(' ')
-        const worker = workers[++at % workers.length]
-        worker?.all.count(route, kind === 'ok' ? 200 : 401, 1)
-        if (kind !== 'ok') worker?.rejected.count({ route, plugin, consumer, at, position })
+        const [name = '', change = number + 1] = kind.split('@')
+        const [plugin = null, consumer = null] = name.split(' ')
+        const worker = workers[++at % (name === 'ok' ? workers.length : rejectingWorkers)]
+        worker?.all.count(route, name === 'ok' ? 200 : 401, 1)
+        const rejection = {
+          route,
+          plugin,
+          consumer,
+          isLimit: plugin === 'limit',
+          at,
+          position: Number(change),
+        }
+        if (name !== 'ok') worker?.rejected.count(rejection)
       }
     for (const { samples, workers, history } of nodes) {
       for (const { all, rejected } of workers) {
         history.add(rejected.take(), at + 1)
         samples.addRoutes(all.take())
       }
-      samples.update((position + 1) * minuteMs, totals)
+      samples.update((number + 1) * minuteMs, totals)
       history.expire()
     }
   }
-  const jumps = findJumps(
-    nodes.flatMap(({ history }) => history.read()),
-    minutes.length * minuteMs,
-  )
+  const find = (kinds?: RejectionKind[]) =>
+    findJumps(
+      nodes.flatMap(({ history }) => history.read(kinds)),
+      minutes.length * minuteMs,
+    )
+  const jumps = find(find())
   return {
     recent: nodes.reduce((sum, { history }) => sum + history.countRecent(route), 0),
     steadyAt: jumps[0]?.steadyAt,
@@ -59,19 +73,32 @@ const times = (count: number, minute: Minute): Minute[] => Array(count).fill(min
 
 describe('jumps in rejections', () => {
   const cases: Readonly<Record<string, readonly [readonly Minute[], ...jumps: string[]]>> = {
-    'finds one within the first minute of traffic': [[{ ok: 12, jwt: 12 }], 'jwt at 0: 0/12 to 12/12'],
+    'finds one within the first minute of traffic': [[{ ok: 12, jwt: 12 }], 'jwt at 1: 0/12 to 12/12'],
     'finds the minute in which a known kind rises': [
       [...times(5, { jwt: 4, ok: 96 }), ...times(3, { jwt: 100 })],
-      'jwt at 5: 20/500 to 300/300',
+      'jwt at 6: 20/500 to 300/300',
     ],
     'finds locked-out consumers beside a flood that the same plugin rejects': [
       [...times(5, { jwt: 2000, ok: 20 }), { jwt: 2000, 'jwt bob': 20 }],
-      'jwt at 5: 0/100 to 20/20',
+      'jwt at 6: 0/100 to 20/20',
     ],
     'dates a second jump by its own start': [
       [{ ok: 50 }, { acl: 200 }, { ok: 900 }, { ok: 900 }, { acl: 400 }],
-      'acl at 4: 200/2050 to 400/400',
+      'acl at 5: 200/2050 to 400/400',
     ],
+    'names the change that began a rise, not that of a stray rejection or of a failed fix': [
+      [{ 'ok@': 40, 'acl@30': 2, ok: 40, 'acl@31': 40, 'acl@32': 40 }],
+      'acl at 31: 2/82 to 80/80',
+    ],
+    'prefers a consumer to a scanner on the same route': [
+      [{ ok: 100 }, { jwt: 500, 'acl bob': 20, ok: 20 }],
+      'acl at 2: 0/100 to 20/40',
+    ],
+    'finds a quota that is used up within the first minute': [
+      [{ ok: 30, limit: 30 }],
+      'limit at 1: 0/30 to 30/30',
+    ],
+    'ignores steady throttling from the first minute on': [times(3, { 'ok@': 40, limit: 160, ok: 120 })],
     'ignores a route that has always rejected everything': [times(9, { jwt: 100 })],
     'ignores a steady share': [times(9, { jwt: 50, ok: 50 })],
     'ignores a steady flood when the accepted traffic ends': [
@@ -87,6 +114,10 @@ describe('jumps in rejections', () => {
   }
   for (const [claim, [minutes, ...jumps]] of Object.entries(cases))
     it(claim, () => expect(run(minutes).jumps).to.deep.equal(jumps))
+
+  it('counts the accepted requests of a node that has rejected nothing', () => {
+    expect(run([{ ok: 100 }, { jwt: 40, ok: 40 }], 1).jumps).to.deep.equal(['jwt at 2: 0/100 to 40/80'])
+  })
 
   it("looks for the cause from a quiet route's last accepted requests on", () => {
     expect(run([{}, { ok: 20 }, ...times(9, {}), { jwt: 20 }]).steadyAt).to.equal(minuteMs)

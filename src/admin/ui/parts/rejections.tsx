@@ -235,7 +235,7 @@ function RequestGroupRows({ alike }: { readonly alike: readonly RejectedRequest[
 function describeCaller({ consumer, claimed_consumer: claimed }: RejectedRequest): string | undefined {
   if (claimed)
     return `Unverified: it claims to be from ${nameOf(consumers, claimed)}, but anyone could have sent it`
-  return consumer ? `Latest from ${consumer.name ?? consumer.id}` : undefined
+  return consumer ? `Latest from ${consumer.name ?? nameOf(consumers, consumer.id)}` : undefined
 }
 
 /** Requests to Kong 0.8 APIs have no id. */

@@ -32,6 +32,7 @@ import { Rejections, readRejections } from '../parts/rejections.tsx'
 import { RowLinks, ServicesLosingTargets } from '../parts/row-links.tsx'
 import { Pending, Section, Time, ViewHeading } from '../parts/view-heading.tsx'
 import { read } from '../state/admin-client.ts'
+import { after } from '../state/clock.ts'
 import { revision } from '../state/cluster.ts'
 import { keepPolling, useLoad } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
@@ -109,7 +110,7 @@ function RowView(props: EditProps) {
   const hasRequests = kind === consumers || Boolean(routeIds?.length)
   const id = data?.editor.main.stored.value?.row.id
   const filter = { [kind.noun]: String(id) }
-  const recorded = useLoad(async () => data && (id && hasRequests ? readRejections(filter) : null), [!data])
+  const recorded = useLoad(async () => data && (id && hasRequests ? readIfQuick(filter) : null), [!data])
   const traffic = useLoad(async () => routeIds && readRowTraffic(routeIds), [routeIds?.join()], keepPolling)
   /** Decided once, so that the form does not move while someone types. */
   const beginsWithReasons = useRef<boolean | undefined>(undefined)
@@ -309,4 +310,12 @@ function SavedView({ kind, row, saved: { delivery, differences, isDeleted }, onE
       )}
     </>
   )
+}
+
+/** The rejections decide the layout, but the form must not wait for a node that hangs. */
+function readIfQuick(filter: Parameters<typeof readRejections>[0]) {
+  return Promise.race([
+    readRejections(filter),
+    new Promise<null>((resolve) => after(1000, () => resolve(null))),
+  ])
 }

@@ -17,7 +17,11 @@ export function RejectionJumps() {
   return (
     <Section
       title="Rejections have jumped"
-      end={<a href={href('/routes', { sort: 'rejected' })}>All routes</a>}
+      end={
+        <a href={href('/routes', { sort: 'rejected' })}>
+          {data?.omitted ? `${data.omitted} more` : 'All routes'}
+        </a>
+      }
     >
       <ul class="found troubles" {...events}>
         {shown.map((jump) => (

@@ -44,6 +44,12 @@ export interface AuthenticationConfig {
   readonly realm: string | null
 }
 
+/** The credential that a request refers to, although it fails the check. See `DenialNote`. */
+interface ClaimedCredential {
+  readonly credential: Row
+  readonly isProven: boolean
+}
+
 /** A rejection with a JSON body, regardless of the client's `Accept`. */
 export class Denial {
   readonly body: JsonObject
@@ -51,10 +57,9 @@ export class Denial {
   readonly parameter: string | undefined
   /** The message for an error template, if `body` has no `message`. */
   readonly errorText: string | undefined
-  /** The credential that the request refers to, although it fails the check. */
-  readonly claimed: Row | undefined
+  readonly claimed: ClaimedCredential | undefined
 
-  constructor(body: JsonObject, parameter?: string, errorText?: string, claimed?: Row) {
+  constructor(body: JsonObject, parameter?: string, errorText?: string, claimed?: ClaimedCredential) {
     this.claimed = claimed
     this.body = body
     this.parameter = parameter
@@ -112,13 +117,14 @@ export class Authenticator {
     if (config.anonymous !== null && request.credential) return undefined
     const hidden = hiddenCredentials.get(request)
     return andThen(find(), (found) => {
-      const reject = (reason: string | Denial, claimed?: Row) => {
+      const reject = (reason: string | Denial, claimed?: ClaimedCredential) => {
         hiddenCredentials.set(request, hidden)
         return this.#reject(request, config, tools, reason, claimed)
       }
       if (typeof found === 'string') return reject(found)
       if (found instanceof Denial) return reject(found, found.claimed)
-      if (hasExpired(found, this.#clock.now())) return reject(unauthorized, found)
+      if (hasExpired(found, this.#clock.now()))
+        return reject(unauthorized, { credential: found, isProven: true })
       // Users of a directory have no consumer.
       const owner = found.consumer ? tools.catalog.one(consumers, byId, found.consumer as string) : undefined
       return andThen(owner, (consumer) => {
@@ -137,7 +143,7 @@ export class Authenticator {
     { anonymous, realm }: AuthenticationConfig,
     { catalog, explain }: Tools,
     reason: string | Denial,
-    claimed: Row | undefined,
+    claimed: ClaimedCredential | undefined,
   ): undefined | Promise<undefined> {
     if (anonymous === null) {
       const { body, parameter, errorText } = reason instanceof Denial ? reason : { body: reason }
@@ -146,7 +152,8 @@ export class Authenticator {
       const message = typeof body === 'string' ? body : (errorText ?? body.message ?? body.error_description)
       request.denial = {
         message: message as string | undefined,
-        claimedConsumer: (claimed?.consumer ?? undefined) as string | undefined,
+        consumer: (claimed?.credential.consumer ?? undefined) as string | undefined,
+        isProven: claimed?.isProven ?? false,
       }
       throw rejection
     }

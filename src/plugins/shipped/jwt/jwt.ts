@@ -159,7 +159,8 @@ export const jwt = defineShippedPlugin({
         if (verify === unusable) return invalid('Invalid key/secret', credential)
         if (!tokens.isSigned(token, verify)) return invalid('Invalid signature', credential)
         const errors = validateClaims(token, config, host.clock.now())
-        if (errors) return new Denial(errors, invalidToken, describeClaimErrors(errors), credential)
+        if (errors)
+          return new Denial(errors, invalidToken, describeClaimErrors(errors), { credential, isProven: true })
         request.callerToken = token.text
         request.verifiedJwt = token.text
         if (config.upstream_headers_names) passClaims(request, config, token.claims)
@@ -222,8 +223,8 @@ interface TokenConfig extends JsonObject, ClaimHeaderConfig {
 
 const invalidToken = 'error="invalid_token"'
 
-function invalid(message: string, claimed?: Row): Denial {
-  return new Denial({ message }, invalidToken, undefined, claimed)
+function invalid(message: string, credential?: Row): Denial {
+  return new Denial({ message }, invalidToken, undefined, credential && { credential, isProven: false })
 }
 
 /**

@@ -84,7 +84,7 @@ describe('RecentRefusals', () => {
 describe("a node's last rejection of each consumer", () => {
   const verified = (id: string) => endedRequest(429, 'a', { consumerRow: { id } })
   const claimed = (id: string) =>
-    endedRequest(401, 'a', { denial: { message: 'Invalid signature', claimedConsumer: id } })
+    endedRequest(401, 'a', { denial: { message: 'Invalid signature', consumer: id, isProven: false } })
   const many = <T>(count: number, create: (id: string) => T) =>
     Array.from({ length: count }, (_, i) => create(`c${i}`))
 
@@ -104,11 +104,26 @@ describe("a node's last rejection of each consumer", () => {
     }
     const node = new NodeFailures({ collect } as never, new ManualClock())
     node.start()
-    return async (consumer: string, withClaimed = true) => {
+    const find = async (consumer: string, withClaimed = true) => {
       const found = await node.answers.refusals?.({ filter: { consumer: [consumer], withClaimed } })
       return (found as RequestRecord[]).map(({ status }) => status)
     }
+    return Object.assign(find, { node })
   }
+
+  it('is not replaced by a claim if an expired credential has proven the consumer', async () => {
+    const expired = endedRequest(403, 'a', {
+      denial: { message: 'expired', consumer: 'bob', isProven: true },
+    })
+    const find = nodeWith([expired, claimed('bob'), ...many(300, () => endedRequest(403, 'a'))])
+    expect(await find('bob', false)).to.deep.equal([403])
+  })
+
+  it('is dropped with its consumer, even if a worker still has it', async () => {
+    const find = nodeWith([verified('bob'), claimed('bob'), verified('ann')])
+    find.node.forget('bob')
+    expect([await find('bob'), await find('ann')]).to.deep.equal([[], [429]])
+  })
 
   it('survives a flood of anonymous requests, and of claims to be that consumer or others', async () => {
     const flood = () => many(1500, () => endedRequest(429, 'a'))
