@@ -165,6 +165,20 @@ describe('Admin routes of a cluster', () => {
     expect(JSON.stringify((await read('/cluster/problems')).data)).to.not.include(id)
   })
 
+  it('report a jump in the rejections of a route, with the change that preceded it', async () => {
+    const { id } = (await cluster.addRoute('locked-out')).body
+    const send = () => Promise.all(Array.from({ length: 12 }, () => cluster.one.call('/locked-out')))
+    await send()
+    const { headers } = await cluster.write('POST', '/routes/locked-out/plugins', { name: 'key-auth' })
+    await send()
+    await eventually(async () => {
+      const { data } = await read('/cluster/traffic/jumps')
+      const { plugin, change } = data.find(({ route }: { route: JsonObject }) => route.id === id) ?? {}
+      expect([plugin, `${change?.position}`]).to.deep.equal(['key-auth', headers.get('x-troop-position')])
+    })
+    await cluster.write('DELETE', '/routes/locked-out')
+  })
+
   it('list data planes only on a control plane', async () => {
     for (const path of ['/clustering/data-planes', '/clustering/status']) {
       const { status, body } = await ask('GET', path)
