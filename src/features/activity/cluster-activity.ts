@@ -66,7 +66,7 @@ export interface ClusterActivityDeps {
   readonly clock: Clock
 }
 
-/** Each jump costs a search of the log. */
+/** Each reported jump in rejections costs a search of the event log. */
 const jumpsMax = 10
 
 interface ChangePage extends UnansweredNodes, Pick<TransactionPage, 'before'> {

@@ -37,7 +37,7 @@ export type RejectionSeries = z.infer<typeof rejectionSeries>
 interface Part {
   readonly at: number
   readonly position: number
-  /** When the node first collected it. */
+  /** When the main thread first collected this part from a worker. */
   readonly collectedAt: number
   count: number
   /** The requests that the route had accepted in the minute before the part began. */
@@ -45,7 +45,7 @@ interface Part {
 }
 
 interface History {
-  /** It has the last consumer that was rejected. */
+  /** The route and plugin, with the last consumer that was rejected. */
   readonly kind: RejectionKind
   readonly minutes: Map<number, Part[]>
 }

@@ -17,7 +17,7 @@ const leaseMs = 30_000
 /** The longest pause between attempts. A correction usually takes a few milliseconds. */
 const retryMsMax = 100
 
-/** Callers that are being corrected at once. */
+/** The maximum number of quota corrections that hold a lock at once. */
 const locksMax = 10_000
 
 const lockQuery = new QueryDefinition(

@@ -77,7 +77,7 @@ export function explainLink(request: RejectedRequest): string {
 interface RejectionsProps {
   /** The id of a route, service or consumer; empty for all requests. */
   readonly filter: Query
-  /** A list that was already read, so that the section has its height at once. */
+  /** Rejections that were already fetched, so that the layout does not shift. */
   readonly initial?: RejectionList | null | undefined
 }
 

@@ -97,7 +97,7 @@ function titleOf({ plugin }: ConsumerLimit): string {
   return String(plugin.instance_name ?? plugin.name)
 }
 
-/** The id tells apart the keys whose name shows nothing of them. */
+/** The credential id distinguishes API keys that are masked or too short to show. */
 function describeCredential({ kind, row }: NonNullable<ConsumerLimit['credential']>): string {
   return `per credential: ${kind.nameOf(row)}, ID ${String(row.id).slice(0, 8)}`
 }
@@ -110,7 +110,7 @@ function describeUnread(plugin: Row): string {
 
 interface QuotaProps {
   readonly path: string
-  /** The usage is read again when this changes. */
+  /** The quota usage is fetched again when this value changes. */
   readonly version: string
   readonly onRead: (isUsedUp: boolean) => void
 }

@@ -172,7 +172,7 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
 
   async refresh(request: Ask | WindowRequest): Promise<void> {
     const counter = 'windows' in request ? windowCounterOf(request) : counterOf(request)
-    // This read waits for the batch in flight, whose results would otherwise be cached too late.
+    // Reading the counter first waits for the batch in flight, which would otherwise refill the cache.
     await this.#sender.call(counterKey(counter), counter, { wants: false })
     // A sibling may have outdated settings, so its failure must not block corrections.
     await Promise.allSettled(this.#siblings().flatMap((sibling) => sibling.#readSharing(storedKey(counter))))

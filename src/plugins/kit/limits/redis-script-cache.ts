@@ -6,13 +6,13 @@ import { isReplyError } from './redis-client.ts'
 
 const probeScript = 'return 1'
 
-/** The replies of a server that has dropped a script, or whose ACL has changed since the probe. */
+/** The errors of EVALSHA after Redis has flushed its script cache, or the user's ACL has changed. */
 const missingPattern = /^(?:ERR )?NOSCRIPT\b|^NOPERM\b.*evalsha/i
 
 /** The server did not recognize a digest, and has run nothing. The next attempt sends the script's text. */
 export class DigestRejected extends Error {}
 
-/** What one connection has shown. */
+/** The Lua scripts that one Redis connection has loaded, and whether it may use EVALSHA. */
 interface LoadedScripts {
   /** The digests of the scripts that have run, by their text. */
   readonly digests: Map<string, string>

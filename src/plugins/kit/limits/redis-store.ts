@@ -111,7 +111,7 @@ export class RedisStore {
   }
 }
 
-/** Only for scripts whose order does not matter. */
+/** Retries a Lua script whose digest Redis has rejected. Use it only if the order does not matter. */
 function withRetry(run: RunScript): RunScript {
   const retrying: RunScript = (...args) =>
     run(...args).catch((error) =>

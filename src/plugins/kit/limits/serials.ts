@@ -15,7 +15,7 @@ const resendMs = (serialSeconds * 1000) / 2
 export class Sender {
   readonly #id = systemRandom.hex(8)
   #number = 0
-  /** The batches that it has completed. */
+  /** The number of batches that this sender has completed. */
   batches = 0
 
   next(): Serial {
