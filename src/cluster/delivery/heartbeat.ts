@@ -223,9 +223,13 @@ export class Heartbeat {
     this.#heldAt = this.#registration.life
   }
 
-  /** The row was written after `sentAt`, so it cannot expire before `sentAt` plus its time to live. */
+  /**
+   * The row was written after `sentAt`, so it cannot expire before `sentAt` plus its time to live. If a
+   * renewal has become due during that write, the row may belong to a lost history, and gives no lease.
+   */
   #extendLease(sentAt: ClockReading): void {
     this.#catchingUpSinceMs = undefined
+    if (this.#dueRenewal) return
     this.#deps.setLease(addMs(sentAt, this.#registration.identity.ttlSeconds * 1000))
   }
 }

@@ -46,7 +46,10 @@ describe('cluster during datastore failures', () => {
   /** Waits for both nodes, and expects that a change through `node` is complete. */
   const joined = async (node: NodeProcess) => {
     await untilAllNodesCounted(nodes)
-    expect((await addApi(node, `joined-${++changes}`)).headers.get('x-troop-applied')).to.equal('2/2')
+    const { headers, text } = await addApi(node, `joined-${++changes}`)
+    const clusterLog = nodes.flatMap(({ output }) => output.match(/"scope":"cluster".*/g) ?? [])
+    const details = [text, headers.get('x-troop-lagging'), ...clusterLog].join('\n')
+    expect(headers.get('x-troop-applied'), details).to.equal('2/2')
   }
 
   it('serves nothing stale from a replica that lags by half a second', async () => {

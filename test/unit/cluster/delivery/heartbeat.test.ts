@@ -212,6 +212,17 @@ describe('the heartbeat', () => {
     await heartbeat.head()
     expect(acts.at(-1)).to.equal('read')
   })
+
+  it('takes no lease from a registration during which the next one has become due', async () => {
+    const reloads = [() => heartbeat.forceRenewal('other-history')]
+    const renewing = async () => reloads.pop()?.()
+    const { leases, heartbeat } = make(['forced-out'], { renewals: 2, renewing })
+    await heartbeat.head()
+    expect([heartbeat.life, leases.at(-1)]).to.deep.equal([0, undefined])
+    await heartbeat.head()
+    expect(heartbeat.life).to.equal(7)
+    expect(leases.at(-1)).to.be.a('number')
+  })
 })
 
 /** Waits until all pending callbacks have run. */
