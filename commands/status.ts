@@ -2,7 +2,7 @@ import { codeOf, describeError } from '../src/base/errors.ts'
 import { describeCopy, describeDatastore, describeFreshness } from '../src/cli/copy-descriptions.ts'
 import { sponsorDetails, statusReport, viewNode } from '../src/cli/node-report.ts'
 import { isTerminal } from '../src/cli/printer.ts'
-import { describeJump } from '../src/cli/requests/jump-lines.ts'
+import { describeJumps } from '../src/cli/requests/jump-lines.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import type { NodeStatus } from '../src/node/control/control.ts'
 import type { NodeClient } from '../src/node/host/node-client.ts'
@@ -71,7 +71,8 @@ export class Status extends TroopCommand {
   #printProblems(status: NodeStatus): void {
     for (const { message, hint } of listProblems(status))
       if (message !== undefined) this.printer.line('warn', message, hint === undefined ? [] : [hint])
-    for (const jump of status.rejectionJumps ?? []) this.printer.line('info', ...describeJump(jump))
+    if (status.rejectionJumps)
+      for (const line of describeJumps(status.rejectionJumps)) this.printer.line('info', ...line)
   }
 
   #print(nodeState: Exclude<State, { state: 'waiting' }>): void {

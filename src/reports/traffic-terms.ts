@@ -28,15 +28,18 @@ export function hasManyErrors({ errors, requests }: Record<'errors' | 'requests'
   return errors > requests * errorShareMax
 }
 
-/** How many of some requests the gateway has rejected. */
-export type Rejected = Readonly<Record<'count' | 'requests', number>>
+/** A fraction: `count` out of `requests` requests failed in a given way. */
+export interface Share {
+  readonly count: number
+  readonly requests: number
+}
 
 /** Adds up the rejections of routes, by route or by service. */
 export function sumRejections(
-  routes: readonly { readonly id: string; readonly service: string | null; readonly rejections: Rejected }[],
+  routes: readonly { readonly id: string; readonly service: string | null; readonly rejections: Share }[],
   by: 'id' | 'service',
-): Map<string, Rejected> {
-  const sums = new Map<string, Rejected>()
+): Map<string, Share> {
+  const sums = new Map<string, Share>()
   for (const { [by]: id, rejections } of routes) {
     if (id === null) continue
     const { count = 0, requests = 0 } = sums.get(id) ?? {}

@@ -209,7 +209,7 @@ describe('Admin UI with rejected requests', () => {
     expect(text).to.include(`troop undo ${changes.members}`).and.not.include('[WARN]')
     const { problems, rejectionJumps } = JSON.parse(await status('--json')).status
     expect(problems).to.deep.equal([])
-    expect(rejectionJumps.map(({ plugin }: JsonObject) => plugin)).to.have.members(
+    expect(rejectionJumps.data.map(({ plugin }: JsonObject) => plugin)).to.have.members(
       causes.map((cause) => cause[2]),
     )
   })

@@ -1,16 +1,12 @@
 // The regression check of `--watch`: compares the shares of errors (5xx), rejections (4xx, called `refusals`
 // in reports) and hanging requests before and after a change. docs/reference/history.md lists the guarantees
 // for users.
+
 import type { ResponseCounts, Responses } from '../../reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../reports/configuration-change.ts'
+import type { Share } from '../../reports/traffic-terms.ts'
 import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import { noCounts, sumRoutes } from './response-tally.ts'
-
-/** A fraction: `count` out of `requests` requests failed in a given way. */
-export interface Share {
-  readonly count: number
-  readonly requests: number
-}
 
 /** A statistically significant increase in one kind of failure. */
 export interface Rise {

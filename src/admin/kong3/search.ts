@@ -136,9 +136,8 @@ function splitAddress({ name, fields }: Entity, word: string): Record<string, st
   const [, protocol, bracketed, host = bracketed, port, path] = address.exec(word) ?? []
   const parts = name === 'services' ? { protocol, host, port, path } : { hosts: host, paths: path }
   const given = Object.entries(parts).filter(([, part]) => part && part !== '/')
-  return given.every(([field]) => field in fields)
-    ? (Object.fromEntries(given) as Record<string, string>)
-    : {}
+  const isAddress = host !== word && given.every(([field]) => field in fields)
+  return isAddress ? (Object.fromEntries(given) as Record<string, string>) : {}
 }
 
 function parseIdFilters({ fields }: Entity, query: ReturnType<typeof queryOf>): SearchRequest['oneOf'] {

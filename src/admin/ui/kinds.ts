@@ -1,6 +1,5 @@
 // The entity types ("kinds") that the Admin UI lists and edits. Their fields come from the Admin API's
 // schemas, and so do the credential types of consumers, since plugins declare them.
-
 import { signal } from '@preact/signals'
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import type { CredentialEntity } from '../../reports/credential-entities.ts'

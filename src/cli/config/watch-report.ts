@@ -1,9 +1,10 @@
 // The outcome of `config apply --watch`, as JSON and as text.
-import { minRequests, type Rise, type Share, totalOf } from '../../admin/history/regression-check.ts'
+
+import { minRequests, type Rise, totalOf } from '../../admin/history/regression-check.ts'
 import { shortNodeName } from '../../base/node-name.ts'
 import type { ResponseCounts } from '../../reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../reports/configuration-change.ts'
-import type { Variants } from '../../reports/traffic-terms.ts'
+import type { Share, Variants } from '../../reports/traffic-terms.ts'
 import type { UndoReport } from '../../reports/undo.ts'
 import type { Severity } from '../printer.ts'
 

@@ -1,15 +1,27 @@
-// The lines with which `troop status` reports a route whose rejections have jumped.
+// The lines with which `troop status` reports the routes whose rejections have jumped.
 import { escapeControls } from '../../base/text.ts'
-import type { RejectionJump } from '../../reports/cluster-activity.ts'
-import type { Rejected } from '../../reports/traffic-terms.ts'
+import type { RejectionJump, RejectionJumpList } from '../../reports/cluster-activity.ts'
 import { shellWord } from '../dev/shell.ts'
 
-export function describeJump(jump: RejectionJump): [text: string, remedies: string[]] {
-  const { route, plugin, since, before, after, change } = jump
+type Line = [text: string, remedies: string[]]
+
+export function describeJumps({ data, omitted, unanswered }: RejectionJumpList): Line[] {
+  const lines = data.map(describeJump)
+  if (omitted > 0)
+    lines.push([
+      `further routes whose rejections jumped: ${omitted}`,
+      ['see them: troop failures --status 4xx'],
+    ])
+  if (data.length > 0 && unanswered.length > 0)
+    lines.push([`the rejections exclude nodes that did not reply: ${unanswered.join(', ')}`, []])
+  return lines
+}
+
+function describeJump({ route, plugin, since, before, after, change }: RejectionJump): Line {
   const name = route.name ?? route.id
-  const percent = ({ count, requests }: Rejected) => `${Math.round((100 * count) / requests)}%`
+  const [from, to] = [before, after].map(({ count, requests }) => Math.round((100 * count) / requests))
   const time = new Date(since).toTimeString().slice(0, 5)
-  const text = `rejections by ${plugin ?? 'Troop'} on route ${name} jumped from ${percent(before)} to ${percent(after)} at ${time}`
+  const text = `rejections by ${plugin ?? 'Troop'} on route ${name} jumped from ${from}% to ${to}% at ${time}`
   const reasons = `see the requests: troop failures --route ${shellWord(name)} --status 4xx`
   if (!change) return [text, [reasons]]
   const what = `${change.operation} in ${change.entity.replace(/^gateway_/, '')}`

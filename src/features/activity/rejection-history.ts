@@ -11,8 +11,9 @@ import { recordText } from '../../reports/record-text.ts'
 import { minuteMs, minutesMax, recentMinutes, type TrafficSamples } from './traffic-samples.ts'
 
 /**
- * A part of a minute, which begins with the first rejection at the change number `position`. The part before
- * any rejection has the position 0, and a minute without rejections has none.
+ * A route's rejected and accepted requests in a part of a minute. The period begins with the first rejection
+ * at the change number `position`. The period before any rejection has the position 0, and a minute without
+ * rejections has no position.
  */
 const period = z.object({
   minute: z.number(),

@@ -1,6 +1,8 @@
 // Decides which routes' rejections have jumped, for the Admin UI and `troop status`.
-import { fractionOf, minRequests, riseStrength, type Share } from '../../admin/history/regression-check.ts'
+
+import { fractionOf, minRequests, riseStrength } from '../../admin/history/regression-check.ts'
 import { kindKey, type RejectionKind } from '../../proxy/stats/rejection-counts.ts'
+import type { Share } from '../../reports/traffic-terms.ts'
 import type { Period, RejectionSeries } from './rejection-history.ts'
 import { minuteMs } from './traffic-samples.ts'
 
@@ -40,7 +42,7 @@ export function findJumps(series: RejectionSeries, nowMs: number): Jump[] {
   return jumps.filter((jump) => jump === jumps.find(({ route }) => route === jump.route))
 }
 
-/** Splits the periods where the shares before and after differ most clearly. */
+/** Finds the period at which the shares of rejections before and after differ most clearly. */
 function findJump(periods: readonly Period[], nowMs: number): Omit<Jump, keyof RejectionKind> | undefined {
   const calm = periods.findLastIndex(({ rejected, accepted }) => rejected === 0 && accepted >= minRequests)
   const lastStart = periods.findLastIndex((_, i) => shareOf(periods.slice(i)).requests >= minRequests)

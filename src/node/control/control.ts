@@ -5,7 +5,7 @@ import { z } from 'zod'
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { parseAddress } from '../../base/net/address.ts'
 import { RpcConnection } from '../../base/rpc/rpc.ts'
-import { rejectionJump } from '../../reports/cluster-activity.ts'
+import { rejectionJumpList } from '../../reports/cluster-activity.ts'
 import { copyStep, copyStepRequest } from '../../reports/copy-comparison.ts'
 import { copyState } from '../../reports/copy-state.ts'
 import { logReach } from '../../reports/log-reach.ts'
@@ -75,7 +75,7 @@ const nodeStatus = z.object({
   /** Other nodes that cannot run a row. Requested with `comparesAccess`, too. */
   unableNodes: z.array(degradedNode).exactOptional(),
   /** Routes whose rejections have jumped, which is not a problem. Requested with `comparesAccess`, too. */
-  rejectionJumps: z.array(rejectionJump).readonly().exactOptional(),
+  rejectionJumps: rejectionJumpList.exactOptional(),
   /** True if a supervisor or a container may own the process. */
   foreground: z.boolean().exactOptional(),
   /** The id of the active key of the keyring, without which the node cannot start again. */

@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact'
 import type { Json, Row } from '../../../base/json.ts'
 import type { RouteTraffic, UpstreamSummary } from '../../../reports/cluster-activity.ts'
 import { describeStreamConditions } from '../../../reports/stream-conditions.ts'
-import type { Rejected } from '../../../reports/traffic-terms.ts'
+import type { Share } from '../../../reports/traffic-terms.ts'
 import { expiryTimeOf } from '../certificate-fields.ts'
 import { certificates, fieldOf, keySets, pluginOwners, services } from '../kinds.ts'
 import { Shortened } from '../parts/shortened.tsx'
@@ -17,7 +17,7 @@ import { formatAmount, formatTimeOrDay, listed, percent } from '../words/numbers
 /** Data of the running nodes, by the id of the row. */
 export interface LiveData {
   readonly traffic?: ReadonlyMap<string, RouteTraffic>
-  readonly rejections?: ReadonlyMap<string, Rejected>
+  readonly rejections?: ReadonlyMap<string, Share>
   readonly highestRate?: number
   /** The rate of all requests. */
   readonly rate?: number

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import type { Row } from '../../../base/json.ts'
 import type { RecentTraffic, RouteTraffic, RouteTrafficList } from '../../../reports/cluster-activity.ts'
-import { hasManyErrors, type Rejected } from '../../../reports/traffic-terms.ts'
+import { hasManyErrors, type Share } from '../../../reports/traffic-terms.ts'
 import { idOf, type Kind, pathOf, plugins, referencedKinds, services, upstreams } from '../kinds.ts'
 import { ViewHeading } from '../parts/view-heading.tsx'
 import { read } from '../state/admin-client.ts'
@@ -14,7 +14,7 @@ import { capitalized, formatAmount, percent, withArticle } from '../words/number
 
 type Sums = Pick<RecentTraffic, 'requests' | 'errors' | 'requests_per_s'>
 
-export type RowTraffic = Sums & { readonly rejections: Rejected; readonly byRoute: readonly RouteTraffic[] }
+export type RowTraffic = Sums & { readonly rejections: Share; readonly byRoute: readonly RouteTraffic[] }
 
 /** Returns the sum for some routes; null without routes. */
 export async function readRowTraffic(routes: readonly string[]): Promise<RowTraffic | null> {
@@ -22,7 +22,7 @@ export async function readRowTraffic(routes: readonly string[]): Promise<RowTraf
   const { data } = await read<RouteTrafficList>('/cluster/traffic/routes')
   const own = data.filter(({ id }) => routes.includes(id))
   const sum = (of: keyof Sums) => own.reduce((sum, route) => sum + route[of], 0)
-  const rejected = (of: keyof Rejected) => own.reduce((sum, { rejections }) => sum + rejections[of], 0)
+  const rejected = (of: keyof Share) => own.reduce((sum, { rejections }) => sum + rejections[of], 0)
   return {
     rejections: { count: rejected('count'), requests: rejected('requests') },
     requests: sum('requests'),
