@@ -173,7 +173,7 @@ export type RejectionJump = z.infer<typeof rejectionJump>
 
 export const rejectionJumpList = fromAllNodes.extend({
   data: listOf(rejectionJump).describe('those of consumers first, and then the largest'),
-  omitted: count.describe('the further jumps that were found'),
+  omitted: count.describe('the further jumps that were found; there may be more'),
 })
 export type RejectionJumpList = z.infer<typeof rejectionJumpList>
 

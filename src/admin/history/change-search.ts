@@ -169,6 +169,8 @@ export interface RejectionOrigin {
   readonly route: string
   readonly service: string | null
   readonly plugin: string | null
+  readonly hasConsumer: boolean
+  /** Null unless most of the rejections are of one consumer. */
   readonly consumer: string | null
   readonly sinceMs: number
   readonly until: Position
@@ -181,7 +183,7 @@ export interface RejectionOrigin {
  */
 export async function findPrecedingChange(
   log: ChangeLog,
-  { route, service, plugin, consumer, sinceMs, until }: RejectionOrigin,
+  { route, service, plugin, hasConsumer, consumer, sinceMs, until }: RejectionOrigin,
 ): Promise<PrecedingChange | undefined> {
   const after = Math.max(until - pageLimits.searchedMax, (await log.positionAt(sinceMs)) ?? 0)
   // The subject index lacks the name of a plugin that has an instance name, so the bodies are searched.
@@ -198,7 +200,8 @@ export async function findPrecedingChange(
         lateral (select image ->> 'id' = ${route} and change ->> 'operation' = 'create' as "isCreation") flags
       where ${contentOf('old')} is distinct from ${contentOf('new')} and case when change ->> 'entity' = ${gatewayTables.plugins.name}
         then image ->> 'name' = ${plugin} and ${isFor('route', route)} and ${isFor('service', service)}
-          and ${isFor('consumer', consumer)}
+          and ${isFor('consumer', consumer)} and (${hasConsumer} or image ->> 'consumer_group' is null)
+          and image ->> 'enabled' = 'true'
         when change ->> 'operation' = 'create' and change ->> 'entity' !~ '(acls|consumer_group_consumers)$'
         then "isCreation"
         else image ->> 'id' in (${route}, ${consumer}) or image ->> 'consumer' = ${consumer} end

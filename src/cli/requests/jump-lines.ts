@@ -9,7 +9,7 @@ export function describeJumps({ data, omitted, unanswered }: RejectionJumpList):
   const lines = data.map(describeJump)
   if (omitted > 0)
     lines.push([
-      `further routes whose rejections jumped: ${omitted}`,
+      `further routes whose rejections jumped: at least ${omitted}`,
       ['see them: troop failures --status 4xx'],
     ])
   if (data.length > 0 && unanswered.length > 0)

@@ -16,6 +16,7 @@ import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
 import type { Member } from '../../cluster/membership/member.ts'
 import { statusLimitMs } from '../../cluster/reply-limits.ts'
 import { latencyBoundsMs } from '../../proxy/stats/proxy-counters.ts'
+import { kindKey } from '../../proxy/stats/rejection-counts.ts'
 import {
   figuresOf,
   quantileOf,
@@ -206,18 +207,11 @@ export class ClusterActivity implements ActivityView {
   }
 
   /** A jump is also reported if Postgres is slow or unreachable, but without its change. */
-  async #describeJump({
-    route,
-    plugin,
-    consumer,
-    start,
-    steadyAt,
-    before,
-    after,
-  }: Jump): Promise<RejectionJump> {
-    const key = [route, plugin, steadyAt, start.position].join()
+  async #describeJump(jump: Jump): Promise<RejectionJump> {
+    const { route, plugin, consumer, start, steadyAt, before, after } = jump
+    const key = [kindKey(jump), consumer, steadyAt, start.position].join()
     // The traffic of the last steady period may have ended before the change, or followed it closely.
-    const origin = { route, service: this.#serviceOf(route), plugin, consumer, sinceMs: steadyAt - minuteMs }
+    const origin = { ...jump, service: this.#serviceOf(route), sinceMs: steadyAt - minuteMs }
     const search = this.#causes.get(key) ?? this.#deps.findChange({ ...origin, until: start.position ?? 0 })
     this.#causes.set(key, search)
     let change: PrecedingChange | null = null

@@ -1,12 +1,14 @@
 // This node's rejections in the last hour, by kind and minute.
 import { z } from 'zod'
 import {
+  addVotes,
+  type ConsumerVote,
   kindKey,
   positionsMax,
   type RejectionCount,
   type RejectionKind,
 } from '../../proxy/stats/rejection-counts.ts'
-import { requestsIn, routesMax } from '../../proxy/stats/traffic-counts.ts'
+import { clientErrorsIn, requestsIn, routesMax } from '../../proxy/stats/traffic-counts.ts'
 import { recordText } from '../../reports/record-text.ts'
 import { minuteMs, minutesMax, recentMinutes, type TrafficSamples } from './traffic-samples.ts'
 
@@ -21,13 +23,16 @@ const period = z.object({
   position: z.int().nullable(),
   rejected: z.number(),
   accepted: z.number(),
+  /** See `ConsumerVote`. Both are absent without a consumer. */
+  consumer: z.string().exactOptional(),
+  lead: z.number().exactOptional(),
 })
 export type Period = z.infer<typeof period>
 
 export const rejectionKind = z.object({
   route: z.string(),
   plugin: z.string().overwrite(recordText).nullable(),
-  consumer: z.string().nullable(),
+  hasConsumer: z.boolean(),
   isLimit: z.boolean(),
 })
 
@@ -35,7 +40,7 @@ export const rejectionKind = z.object({
 export const rejectionSeries = z.array(rejectionKind.extend({ periods: z.array(period) }))
 export type RejectionSeries = z.infer<typeof rejectionSeries>
 
-interface Part {
+interface Part extends ConsumerVote {
   readonly at: number
   readonly position: number
   /** When the main thread first collected this part from a worker. */
@@ -46,7 +51,6 @@ interface Part {
 }
 
 interface History {
-  /** The route and plugin, with the last consumer that was rejected. */
   readonly kind: RejectionKind
   readonly minutes: Map<number, Part[]>
 }
@@ -54,9 +58,14 @@ interface History {
 /** The Admin UI polls all nodes, and a series usually takes up to 10 kB. */
 export const seriesMax = 30
 
+/** Limits the history to about 8 MB by shortening it, but not below twice the recent minutes. */
+const partsMax = 30_000
+
 export class RejectionHistory {
   readonly #samples: TrafficSamples
   readonly #byRoute = new Map<string, Map<string, History>>()
+  /** Rejections up to this minute may have been dropped. */
+  #incompleteUntil = Number.NEGATIVE_INFINITY
 
   constructor(samples: TrafficSamples) {
     this.#samples = samples
@@ -67,11 +76,12 @@ export class RejectionHistory {
     const { minute } = this.#samples
     const earlier = counts.map(({ route }) => this.#samples.requestsSoFar(route) - this.#sum(route, minute))
     for (const [i, added] of counts.entries()) {
-      const { route, plugin, consumer, isLimit, key, at, position } = added
+      const { route, plugin, hasConsumer, isLimit, at, position } = added
+      const key = kindKey(added)
       if (!this.#byRoute.has(route) && this.#byRoute.size >= routesMax) this.#dropQuietRoutes()
       const histories = this.#byRoute.get(route) ?? new Map<string, History>()
       const minutes = histories.get(key)?.minutes ?? new Map<number, Part[]>()
-      this.#byRoute.set(route, histories.set(key, { kind: { route, plugin, consumer, isLimit }, minutes }))
+      this.#byRoute.set(route, histories.set(key, { kind: { route, plugin, hasConsumer, isLimit }, minutes }))
       const parts = minutes.get(minute) ?? []
       minutes.set(minute, parts)
       let part = parts.find((one) => one.position === position) ?? parts[positionsMax - 1]
@@ -81,6 +91,8 @@ export class RejectionHistory {
           position,
           collectedAt: nowMs,
           count: 0,
+          consumer: null,
+          lead: 0,
           acceptedBefore: Math.max(0, earlier[i] as number),
         }
         parts.push(part)
@@ -89,15 +101,18 @@ export class RejectionHistory {
       // Each worker reports its own first rejection of a new part.
       if (part.count === 0 || at < part.collectedAt) part.acceptedBefore += added.acceptedBefore
       part.count += added.count
+      addVotes(part, added.consumer, added.lead)
     }
   }
 
-  /** Forgets the minutes that the samples no longer have. */
+  /** Forgets the minutes that the samples no longer have, and those beyond `partsMax`. */
   expire(): void {
     const { minute: now } = this.#samples
+    const firstKept = now - (this.#affordableMinutes() - 1) * minuteMs
+    this.#incompleteUntil = Math.max(this.#incompleteUntil, firstKept - minuteMs)
     for (const [route, kinds] of this.#byRoute) {
       for (const [key, { minutes }] of kinds) {
-        for (const at of minutes.keys()) if (at > now || at <= now - minutesMax * minuteMs) minutes.delete(at)
+        for (const at of minutes.keys()) if (at > now || at < firstKept) minutes.delete(at)
         if (minutes.size === 0) kinds.delete(key)
       }
       if (kinds.size === 0) this.#byRoute.delete(route)
@@ -114,8 +129,10 @@ export class RejectionHistory {
     return kinds.map((wanted) => {
       const { kind = wanted, minutes } = this.#byRoute.get(wanted.route)?.get(kindKey(wanted)) ?? {}
       const periods = this.#samples.read(kind.route).minutes.flatMap(({ at, counts }) => {
-        const accepted = Math.max(0, requestsIn(counts) - this.#sum(kind.route, at, at))
-        return periodsOf(at, accepted, minutes?.get(at))
+        const rejected = this.#sum(kind.route, at, at)
+        // Dropped rejections would count as accepted requests, and so make the later ones look like a jump.
+        if (at <= this.#incompleteUntil && clientErrorsIn(counts) > rejected) return []
+        return periodsOf(at, Math.max(0, requestsIn(counts) - rejected), minutes?.get(at))
       })
       return { ...kind, periods: periods.filter(({ rejected, accepted }) => rejected + accepted > 0) }
     })
@@ -125,19 +142,37 @@ export class RejectionHistory {
     const ranked = [...this.#byRoute.values()].flatMap((histories) =>
       [...histories.values()].flatMap((history) => {
         const recent = sumOf(history, this.#recentStart)
-        // A scanner is anonymous, so it cannot displace the kinds that have a consumer.
-        const rank = (history.kind.consumer ? 2 : 0) + recent / (sumOf(history, 0) + recentMinutes)
+        const rank = recent / (sumOf(history, 0) + recentMinutes)
         return recent > 0 ? { kind: history.kind, rank } : []
       }),
     )
     ranked.sort((one, other) => other.rank - one.rank)
-    return ranked.slice(0, seriesMax).map(({ kind }) => kind)
+    // The kinds of anonymous scanners and those of consumers must not displace each other.
+    return [...Map.groupBy(ranked, ({ kind }) => kind.hasConsumer).values()]
+      .flatMap((alike) => alike.slice(0, seriesMax / 2))
+      .map(({ kind }) => kind)
+  }
+
+  #affordableMinutes(): number {
+    const partsByAge = new Array<number>(minutesMax).fill(0)
+    for (const { minutes } of this.#byRoute.values().flatMap((kinds) => kinds.values()))
+      for (const [at, { length }] of minutes) {
+        const age = (this.#samples.minute - at) / minuteMs
+        if (age in partsByAge) (partsByAge[age] as number) += length
+      }
+    let sum = 0
+    for (const [age, parts] of partsByAge.entries()) {
+      sum += parts
+      if (sum > partsMax) return Math.max(2 * recentMinutes, age)
+    }
+    return minutesMax
   }
 
   #dropQuietRoutes(): void {
     const ranked = [...this.#byRoute.keys()].map((route) => ({ route, count: this.countRecent(route) }))
     ranked.sort((one, other) => one.count - other.count)
     for (const { route } of ranked.slice(0, routesMax / 10)) this.#byRoute.delete(route)
+    this.#incompleteUntil = this.#samples.minute
   }
 
   #sum(route: string, from: number, to?: number): number {
@@ -158,11 +193,18 @@ function sumOf({ minutes }: History, from: number, to = Number.POSITIVE_INFINITY
 /** Splits a minute where its parts begin, so that a jump shows at once, and at the change that it follows. */
 function periodsOf(minute: number, accepted: number, parts: readonly Part[] | undefined): Period[] {
   if (!parts) return [{ minute, at: minute, position: null, rejected: 0, accepted }]
-  const all = [{ at: minute, position: 0, count: 0, acceptedBefore: 0 }, ...parts]
+  const all = [{ at: minute, position: 0, count: 0, acceptedBefore: 0, consumer: null, lead: 0 }, ...parts]
   let assigned = 0
-  return all.map(({ at, position, count }, i) => {
+  return all.map(({ at, position, count, consumer, lead }, i) => {
     const own = Math.max(0, Math.min(accepted, all[i + 1]?.acceptedBefore ?? accepted) - assigned)
     assigned += own
-    return { minute, at: Math.max(at, minute), position, rejected: count, accepted: own }
+    return {
+      minute,
+      at: Math.max(at, minute),
+      position,
+      rejected: count,
+      accepted: own,
+      ...(consumer && { consumer, lead }),
+    }
   })
 }

@@ -1,12 +1,19 @@
 // Decides which routes' rejections have jumped, for the Admin UI and `troop status`.
 
 import { fractionOf, minRequests, riseStrength } from '../../admin/history/regression-check.ts'
-import { kindKey, type RejectionKind } from '../../proxy/stats/rejection-counts.ts'
+import {
+  addVotes,
+  type ConsumerVote,
+  kindKey,
+  type RejectionKind,
+} from '../../proxy/stats/rejection-counts.ts'
 import type { Share } from '../../reports/traffic-terms.ts'
 import type { Period, RejectionSeries } from './rejection-history.ts'
 import { minuteMs } from './traffic-samples.ts'
 
 export interface Jump extends RejectionKind {
+  /** The consumer that has had most of the rejections since the start, if there is one. */
+  readonly consumer: string | null
   /** The period in which the jump began. */
   readonly start: Period
   /** The start of the last period before the jump. */
@@ -29,21 +36,28 @@ const minLimitShare = 0.9
  */
 export function findJumps(series: RejectionSeries, nowMs: number): Jump[] {
   const jumps = [...Map.groupBy(series, kindKey).values()].flatMap((parts) => {
-    const { route, plugin, consumer, isLimit } = parts[0] as RejectionKind
-    const periods = mergePeriods(parts.flatMap((part) => part.periods))
+    const { route, plugin, hasConsumer, isLimit } = parts[0] as RejectionKind
+    const all = parts.flatMap((part) => part.periods)
+    const periods = mergePeriods(all)
     const found = findJump(periods, nowMs)
     if (!found) return []
     const isFirstWindow = isLimit && found.start.minute === periods[0]?.minute
     if (isFirstWindow && fractionOf(found.after) < minLimitShare) return []
-    return { route, plugin, consumer, isLimit, ...found }
+    const consumer = mainConsumer(all.filter((period) => byTime(period, found.start) >= 0))
+    return { route, plugin, hasConsumer, isLimit, consumer, ...found }
   })
   const excess = ({ before, after }: Jump) => after.count - fractionOf(before) * after.requests
-  jumps.sort((one, other) => Number(!one.consumer) - Number(!other.consumer) || excess(other) - excess(one))
+  jumps.sort(
+    (one, other) => Number(other.hasConsumer) - Number(one.hasConsumer) || excess(other) - excess(one),
+  )
   return jumps.filter((jump) => jump === jumps.find(({ route }) => route === jump.route))
 }
 
 /** Finds the period at which the shares of rejections before and after differ most clearly. */
-function findJump(periods: readonly Period[], nowMs: number): Omit<Jump, keyof RejectionKind> | undefined {
+function findJump(
+  periods: readonly Period[],
+  nowMs: number,
+): Omit<Jump, keyof RejectionKind | 'consumer'> | undefined {
   const calm = periods.findLastIndex(({ rejected, accepted }) => rejected === 0 && accepted >= minRequests)
   const lastStart = periods.findLastIndex((_, i) => shareOf(periods.slice(i)).requests >= minRequests)
   const latest = shareOf(periods.slice(lastStart))
@@ -75,7 +89,17 @@ function mergePeriods(all: readonly Period[]): Period[] {
       return { minute, at, position, rejected: count, accepted: requests - count }
     })
   })
-  return merged.sort((one, other) => one.minute - other.minute || one.position - other.position)
+  return merged.sort(byTime)
+}
+
+function byTime(one: Period, other: Period): number {
+  return one.minute - other.minute || (one.position ?? 0) - (other.position ?? 0)
+}
+
+function mainConsumer(periods: readonly Period[]): string | null {
+  const vote: ConsumerVote = { consumer: null, lead: 0 }
+  for (const { consumer = null, lead = 0 } of periods) addVotes(vote, consumer, lead)
+  return 2 * vote.lead > shareOf(periods).count ? vote.consumer : null
 }
 
 function shareOf(periods: readonly Period[]): Share {

@@ -1,4 +1,5 @@
 // Reads and resets a caller's usage of a rate limit or token budget. Worker threads query the counter store.
+import { hash } from 'node:crypto'
 import { z } from 'zod'
 import { deliveryOf, QueryDefinition } from '../../cluster/query-definition.ts'
 import { queryTrafficNode } from '../../cluster/traffic-nodes.ts'
@@ -48,8 +49,13 @@ const usageQuery = new QueryDefinition('token-usage', params, usageReply)
 
 const noCounts: UsageReport = { periods: {}, correctedAt: [] }
 
-/** The caller whose count identifies a store. No header value, path, id or address ends in a space. */
-const probeCaller = 'troop:probe '
+/**
+ * Returns the name of the counter that identifies a store during a correction of `caller`, whose lock thus
+ * covers it. No header value, path, id or address ends in a space.
+ */
+function probeOf(caller: string): string {
+  return `troop:probe:${hash('sha256', caller).slice(0, 16)} `
+}
 
 /** A correction takes three round trips to the counters. */
 const workerCall = { limitMs: 20_000, act: 'reach the counters' }
@@ -95,16 +101,15 @@ export const limitUsage = defineFeature(({ setup, agent, workers, services }): F
   }
 
   /** Writes a random count to the store, which any version can read back. */
-  const findNodesOfStore = (counter: UsageParams, before: NodeUsages) =>
-    lock.hold(probeCaller, async () => {
-      const probe = { ...counter, caller: probeCaller }
-      const spent = 1 + Math.floor(services.random.fraction() * 2 ** 30)
-      await correct({ ...probe, correction: { spent }, workers: 'one' }, before)
-      const replies = await usageQuery.queryAll(cluster, { ...probe, workers: 'all' })
-      return [...replies].flatMap(([node, usage]) =>
-        Object.values(usage?.periods ?? {}).some((period) => period.spent === spent) ? node : [],
-      )
-    })
+  const findNodesOfStore = async (counter: UsageParams, before: NodeUsages) => {
+    const probe = { ...counter, caller: probeOf(counter.caller) }
+    const spent = 1 + Math.floor(services.random.fraction() * 2 ** 30)
+    await correct({ ...probe, correction: { spent }, workers: 'one' }, before)
+    const replies = await usageQuery.queryAll(cluster, { ...probe, workers: 'all' })
+    return [...replies].flatMap(([node, usage]) =>
+      Object.values(usage?.periods ?? {}).some((period) => period.spent === spent) ? node : [],
+    )
+  }
 
   const queryUnlocked: QueryUsage = async (request, { isLocal, hasSingleStore, isNameUnverified }) => {
     const { correction, ...counter } = request
@@ -136,7 +141,7 @@ export const limitUsage = defineFeature(({ setup, agent, workers, services }): F
 
   const queryUsage: QueryUsage = (request, limit) =>
     request.correction
-      ? lock.hold(`caller ${request.caller}`, () => queryUnlocked(request, limit))
+      ? lock.hold(request.caller, limit.isAbandoned, () => queryUnlocked(request, limit))
       : queryUnlocked(request, limit)
 
   const usageAnswers = usageQuery.handleWith(async (usageParams) => {

@@ -31,7 +31,7 @@ import { type CallerUsage, callerUsage, usageCorrection } from './schemas.ts'
 /** Returns undefined if the counters cannot be reached. */
 export type QueryUsage = (
   request: UsageRequest & { readonly plugin: string },
-  limit: LimitDescription & Pick<CorrectionRounds, 'isNameUnverified'>,
+  limit: LimitDescription & Pick<CorrectionRounds, 'isNameUnverified'> & { isAbandoned(): boolean },
 ) => Promise<UsageOutcome | undefined>
 
 interface UsageOutcome {
@@ -127,7 +127,7 @@ async function respondWithUsage(
   if (isSecret && isReader(ctx)) throw secretLookupError("a header's value")
   const { isNameUnverified, ...counter } = await findCounter(ctx, options, plugin, limit.identifiers)
   const request = { plugin: String(plugin.id), ...counter, correction }
-  const result = await queryUsage(request, { ...limit, isNameUnverified })
+  const result = await queryUsage(request, { ...limit, isNameUnverified, isAbandoned: () => !ctx.writable })
   if (!result) throw new AdminError(503, `The counters for this ${noun} cannot be reached`)
   if (correction) {
     const fields = { caller: nameOfActor(actorOf(ctx)), plugin: plugin.id }

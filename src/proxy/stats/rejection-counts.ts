@@ -5,22 +5,27 @@ import { type BusiestCounts, requestsIn, routesMax } from './traffic-counts.ts'
 export interface RejectionKind {
   readonly route: string
   readonly plugin: string | null
-  /** The id of a verified or claimed consumer that was rejected; null for anonymous callers. */
-  readonly consumer: string | null
+  readonly hasConsumer: boolean
   /** True for 429. */
   readonly isLimit: boolean
 }
 
-export interface Rejection extends RejectionKind {
+export interface Rejection extends Omit<RejectionKind, 'hasConsumer'> {
+  /** The id of a verified or claimed consumer that was rejected; null for anonymous callers. */
+  readonly consumer: string | null
   readonly at: number
   /** The change number at which the request was matched. */
   readonly position: number
 }
 
+/** The state of a majority vote (Boyer and Moore): at least `lead` of some rejections were of `consumer`. */
+export interface ConsumerVote {
+  consumer: string | null
+  lead: number
+}
+
 /** The first rejection of a kind at a change number, and the number of all. */
-export interface RejectionCount extends Rejection {
-  /** See `kindKey`. */
-  readonly key: string
+export interface RejectionCount extends RejectionKind, ConsumerVote, Pick<Rejection, 'at' | 'position'> {
   count: number
   /** The requests that the route had accepted before the first rejection. */
   readonly acceptedBefore: number
@@ -29,8 +34,13 @@ export interface RejectionCount extends Rejection {
 /** Further changes in a minute join the last count of their kind. */
 export const positionsMax = 3
 
-export function kindKey({ route, plugin, consumer, isLimit }: RejectionKind): string {
-  return `${route} ${plugin} ${consumer === null} ${isLimit}`
+export function kindKey({ route, plugin, hasConsumer, isLimit }: RejectionKind): string {
+  return `${route} ${plugin} ${hasConsumer} ${isLimit}`
+}
+
+export function addVotes(vote: ConsumerVote, consumer: string | null, votes: number): void {
+  vote.lead += vote.consumer === consumer ? votes : -votes
+  if (vote.lead < 0) [vote.consumer, vote.lead] = [consumer, -vote.lead]
 }
 
 export class RejectionCounts {
@@ -44,17 +54,22 @@ export class RejectionCounts {
 
   /** @param rejection  a request that `routeCounts` has already counted */
   count(rejection: Rejection): void {
-    const { route, position } = rejection
+    const { route, plugin, consumer, isLimit, position } = rejection
+    const hasConsumer = consumer !== null
     const counts = this.#byRoute.get(route) ?? []
-    const key = kindKey(rejection)
-    const known = counts.filter((count) => count.key === key)
+    const known = counts.filter(
+      (one) => one.plugin === plugin && one.hasConsumer === hasConsumer && one.isLimit === isLimit,
+    )
     const last = known.at(-1)
-    if (last && (position <= last.position || known.length >= positionsMax)) last.count++
-    else if (counts.length > 0 || this.#byRoute.size < 2 * routesMax) {
-      const rejected = counts.reduce((sum, { count }) => sum + count, 1)
-      const acceptedBefore = Math.max(0, requestsIn(this.#routeCounts.get(route) ?? []) - rejected)
-      this.#byRoute.set(route, [...counts, { ...rejection, key, count: 1, acceptedBefore }])
+    if (last && (position <= last.position || known.length >= positionsMax)) {
+      last.count++
+      addVotes(last, consumer, 1)
+      return
     }
+    if (this.#byRoute.size > 2 * routesMax) this.#dropQuietRoutes()
+    const rejected = counts.reduce((sum, { count }) => sum + count, 1)
+    const acceptedBefore = Math.max(0, requestsIn(this.#routeCounts.get(route) ?? []) - rejected)
+    this.#byRoute.set(route, [...counts, { ...rejection, hasConsumer, count: 1, lead: 1, acceptedBefore }])
   }
 
   /** Returns the counts, and starts again at zero. */
@@ -62,5 +77,10 @@ export class RejectionCounts {
     const taken = [...this.#byRoute.values()].flat()
     this.#byRoute = new Map()
     return taken
+  }
+
+  /** Forgets the routes that `routeCounts` has dropped. */
+  #dropQuietRoutes(): void {
+    for (const route of this.#byRoute.keys()) if (!this.#routeCounts.get(route)) this.#byRoute.delete(route)
   }
 }

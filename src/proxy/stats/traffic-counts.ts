@@ -86,6 +86,10 @@ export function requestsIn(counts: Counts): number {
   return requests
 }
 
+export function clientErrorsIn(counts: Counts): number {
+  return counts[clientErrorsAt] ?? 0
+}
+
 /** @param ms  one of `routeBoundsMs` */
 export function slowerThan(counts: Counts, ms: number): number {
   return counts.slice(bucketsAt + routeBoundsMs.indexOf(ms) + 1).reduce((sum, count) => sum + count, 0)
@@ -96,7 +100,7 @@ export function figuresOf(counts: Counts, boundsMs: readonly number[]): TrafficF
   return {
     requests: requestsIn(counts),
     errors: counts[errorsAt] ?? 0,
-    client_errors: counts[clientErrorsAt] ?? 0,
+    client_errors: clientErrorsIn(counts),
     p50_ms: quantileOf(buckets, boundsMs, 0.5),
     p99_ms: quantileOf(buckets, boundsMs, 0.99),
   }

@@ -170,13 +170,14 @@ describe('Admin routes of a cluster', () => {
     const send = () => Promise.all(Array.from({ length: 12 }, () => cluster.one.call('/locked-out')))
     await send()
     const { headers } = await cluster.write('POST', '/routes/locked-out/plugins', { name: 'key-auth' })
+    const disabled = (await cluster.write('POST', '/plugins', { name: 'key-auth', enabled: false })).body
     await send()
     await eventually(async () => {
       const { data } = await read('/cluster/traffic/jumps')
       const { plugin, change } = data.find(({ route }: { route: JsonObject }) => route.id === id) ?? {}
       expect([plugin, `${change?.position}`]).to.deep.equal(['key-auth', headers.get('x-troop-position')])
     })
-    await cluster.write('DELETE', '/routes/locked-out')
+    for (const path of ['/routes/locked-out', `/plugins/${disabled.id}`]) await cluster.write('DELETE', path)
   })
 
   it('list data planes only on a control plane', async () => {

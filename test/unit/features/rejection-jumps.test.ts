@@ -62,6 +62,7 @@ function run(minutes: readonly Minute[], rejectingWorkers = 4) {
   return {
     recent: nodes.reduce((sum, { history }) => sum + history.countRecent(route), 0),
     steadyAt: jumps[0]?.steadyAt,
+    consumer: jumps[0]?.consumer,
     jumps: jumps.map(
       ({ plugin, start, before, after }) =>
         `${plugin} at ${start.position}: ${before.count}/${before.requests} to ${after.count}/${after.requests}`,
@@ -125,5 +126,73 @@ describe('jumps in rejections', () => {
 
   it('counts the rejections of the current minute and the four before it', () => {
     expect(run(times(9, { jwt: 7, 'acl bob': 3, ok: 5 })).recent).to.equal(40)
+  })
+
+  it('names a consumer only if it has had most of the rejections since the jump', () => {
+    const consumerOf = (minute: Minute) => run([...times(5, { 'jwt bob': 1, ok: 100 }), minute]).consumer
+    expect(consumerOf({ 'jwt alice': 60, 'jwt bob': 4 })).to.equal('alice')
+    expect(consumerOf({ 'jwt bob': 4, 'jwt alice': 60 })).to.equal('alice')
+    expect(consumerOf({ 'jwt alice': 30, 'jwt bob': 30, 'jwt carol': 8 })).to.equal(null)
+  })
+})
+
+describe('jumps in rejections among many routes', () => {
+  type Send = (route: number, count: number, plugin?: string, consumer?: string) => void
+
+  const idOf = (number: number) => `${String(number).padStart(8, '0')}-0000-4000-8000-00000000000a`
+  const each = (count: number, act: (route: number) => void) => {
+    for (let number = 1; number <= count; number++) act(number)
+  }
+  const runMinutes = (minutes: number, traffic: (send: Send, minute: number) => void) => {
+    const samples = new TrafficSamples(0, totals)
+    const all = new BusiestCounts()
+    const [rejected, history] = [new RejectionCounts(all), new RejectionHistory(samples)]
+    for (let minute = 0; minute < minutes; minute++) {
+      const at = minute * minuteMs
+      traffic((number, count, plugin, consumer) => {
+        const route = idOf(number)
+        for (let i = 0; i < count; i++) {
+          all.count(route, plugin ? 401 : 200, 1)
+          if (plugin)
+            rejected.count({ route, plugin, consumer: consumer ?? null, isLimit: false, at, position: 1 })
+        }
+      }, minute)
+      history.add(rejected.take(), at + 1)
+      samples.addRoutes(all.take())
+      samples.update(at + minuteMs, totals)
+      history.expire()
+    }
+    const series = history.read()
+    return { series, jumped: findJumps(series, minutes * minuteMs).map(({ route }) => route) }
+  }
+
+  it('finds an anonymous one beside steady rejections of consumers', () => {
+    const { jumped } = runMinutes(12, (send, minute) => {
+      each(40, (route) => send(route, 20))
+      each(40, (route) => send(route, 1, 'acl', 'bob'))
+      send(0, 100, minute < 10 ? undefined : 'key-auth')
+    })
+    expect(jumped).to.deep.equal([idOf(0)])
+  })
+
+  it("finds a consumer's after a scanner has tried more routes than are counted", () => {
+    const { jumped } = runMinutes(4, (send, minute) => {
+      if (minute >= 2) each(2500, (route) => send(route, 1, 'key-auth'))
+      send(0, 100, minute < 2 ? undefined : 'acl', 'alice')
+    })
+    expect(jumped).to.deep.equal([idOf(0)])
+  })
+
+  it('invents none from the rejections that it has dropped', () => {
+    const { jumped } = runMinutes(12, (send) => {
+      each(1200, (route) => send(route, 10, 'key-auth'))
+      each(1200, (route) => send(route, 10))
+    })
+    expect(jumped).to.deep.equal([])
+  })
+
+  it('shortens its history when it is too large @slow', () => {
+    const { series, jumped } = runMinutes(40, (send) => each(1000, (route) => send(route, 3, 'key-auth')))
+    expect([series[0]?.periods.length, jumped]).to.deep.equal([30, []])
   })
 })

@@ -19,7 +19,7 @@ export function RejectionJumps() {
       title="Rejections have jumped"
       end={
         <a href={href('/routes', { sort: 'rejected' })}>
-          {data?.omitted ? `${data.omitted} more` : 'All routes'}
+          {data?.omitted ? `At least ${data.omitted} more` : 'All routes'}
         </a>
       }
     >
