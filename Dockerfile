@@ -35,9 +35,9 @@ RUN npm run build:program \
 
 FROM ${BASE} AS slim
 # Kong's image has the system's authorities, and its users name their file. With libnss-wrapper, a user that /etc/passwd
-# lacks can create the embedded Postgres.
+# lacks can create the embedded Postgres. Kong ships Penlight, so Lua plugins expect it.
 RUN apt-get update \
- && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ca-certificates libnss-wrapper \
+ && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ca-certificates libnss-wrapper lua-penlight \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/*
 # Compose files name the user kong, and their scripts write to its folders. Any user may write to the working
 # directories, since a tmpfs or a new volume takes the mode of the folder that it covers.

@@ -96,6 +96,24 @@ describe('the image', () => {
       expect(invalid.status).to.equal(400)
     })
 
+    it('runs a Lua plugin that uses Penlight, which the slim target has too', async () => {
+      const folder = '/usr/local/share/lua/5.1/kong/plugins/first-word'
+      const files = {
+        '/kong/kong.yml': `${file}plugins: [{ name: first-word }]\n`,
+        [`${folder}/schema.lua`]: `return { name = "first-word", fields = {
+          { config = { type = "record", fields = { { text = { type = "string", default = "one two" } } } } },
+        } }`,
+        [`${folder}/handler.lua`]: `local split = require("pl.stringx").split
+          return { PRIORITY = 1, VERSION = "1", access = function(_, conf)
+            kong.service.request.set_header("X-Word", split(conf.text)[1])
+          end }`,
+      }
+      const check = await start({ target: 'slim', command: ['troop', 'plugin', 'check', folder], files })
+      expect(await check.exited, check.output).to.equal(0)
+      await startGateway({ environment: { ...withoutDatabase, KONG_PLUGINS: 'bundled,first-word' }, files })
+      expect(JSON.parse((await expectOrders()).body)).to.include({ 'x-word': 'one' })
+    })
+
     it("runs a plugin in Go configured by Kong's variables, with its socket in Kong's prefix", async function () {
       const volume = await engine.volume()
       await chmod(await buildGoProgram(requireProgram(this, 'go'), 'go-guard', volume), 0o755)

@@ -71,6 +71,7 @@ const parts: Readonly<Record<string, Part>> = {
       'docs/deploy',
       'src/build',
       'src/cli/kong',
+      'src/plugins/lua/modules/penlight.ts',
       'src/settings/{kong-env,memory-plan.ts}',
     ],
     needs: ['buildah', 'go-guard', 'docker-compose', 'actionlint'],

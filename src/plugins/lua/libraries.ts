@@ -2,6 +2,7 @@
 // manual generator read this list.
 import { kongQueue } from './background/kong-queue.ts'
 import { luaModules } from './modules/modules.ts'
+import { penlightModules } from './modules/penlight.ts'
 import type { PdkContext } from './pdk/context.ts'
 import { pdkLibraries } from './pdk/pdk.ts'
 import { kongModules } from './plugins/kong-modules.ts'
@@ -12,6 +13,7 @@ export const luaLibraries: readonly LuaLibrary<PdkContext>[] = [
   ...pdkLibraries,
   ...luaModules,
   ...kongModules,
+  ...penlightModules,
   kongQueue,
   kongSandbox,
 ]

@@ -1,13 +1,14 @@
 // Finds uses of Kong and nginx APIs in Lua code that Troop does not support.
 import { once } from '../../../base/packages.ts'
 import { luaLibraries } from '../libraries.ts'
+import { isPenlight, penlightLimits } from '../modules/penlight.ts'
 import { absentMembers } from '../pdk/absent-members.ts'
 import { kongDbLimit } from '../pdk/kong-db.ts'
 import { describeUnsupportedEvent } from '../pdk/kong-events.ts'
 import { validateRegex } from '../pdk/ngx-re.ts'
 import { variableNames } from '../pdk/ngx-variables.ts'
 import { isLogMember, isProvidedMember } from '../pdk/request-tables.ts'
-import { standardLibraries, unsupportedModules } from '../runtime/standard-library.ts'
+import { missingPenlightHint, standardLibraries, unsupportedModules } from '../runtime/standard-library.ts'
 import { NameTree } from './name-tree.ts'
 import type { Use } from './uses.ts'
 
@@ -60,8 +61,9 @@ const readByKong = /^ngx\.ctx\.(?:(?:buffered_proxying|delay(?:ed)?_response)$|(
  */
 const removedFromKong = new Set(['kong.plugins.base_plugin', 'kong.log.error'])
 
-const files = /^io\b/
-const credentials = /^kong\.db\.(?:acls|jwt_secrets|\w+auth_credentials|oauth2_(?:credentials|tokens))\b/
+const files = /^(?:io|pl\.(?:file|utils\.read(?:file|lines)|(?:config|data|seq|sip)\.(?:lines|read)))\b/
+const credentials =
+  /^kong\.(?:db\.(?:acls|jwt_secrets|\w+auth_credentials|oauth2_(?:credentials|tokens))|plugins\.acl\.groups)\b/
 const events = /^kong\.worker_events\b/
 
 /** Only installed plugins have these names, with which they read the node's secrets. */
@@ -142,6 +144,8 @@ function isNeeded({ kind, module = '', names, isTested }: Use): boolean {
 }
 
 function findMissing({ module, names }: Use, { hasModule, isStrict }: CheckContext): string | undefined {
+  const limited = [module, pathOf(module, names.slice(0, 1))].find((name) => reasonIn(penlightLimits, name))
+  if (module !== undefined && limited) return limited
   if (module !== undefined && hasModule?.(module) && !isReserved(module)) return undefined
   const tree = module === undefined ? declared().globals : treeOf(module)
   if (module !== undefined && !tree) return `the module ${module}`
@@ -163,11 +167,17 @@ function pathOf(module: string | undefined, names: readonly string[]): string {
 }
 
 function describeUnsupported(name: string): string {
-  const [reason] = Object.entries(absentMembers).find(([, names]) => names.includes(name)) ?? []
+  const reason = reasonIn(absentMembers, name) ?? reasonIn(penlightLimits, name)
   if (reason) return `Troop does not support ${name}: ${reason}`
   if (isLogMember(name)) return `Troop does not support ${name} before the log phase`
   if (name.startsWith('kong.db.')) return `Troop does not support ${name}: ${kongDbLimit}`
   const module = name.replace('the module ', '')
   if (removedFromKong.has(module)) return `Troop does not support ${name}, and neither does Kong 3`
+  if (isPenlight(module) && !isReserved(module.split('.', 2).join('.')))
+    return `Troop cannot find ${name}: ${missingPenlightHint}`
   return `Troop does not support ${name}${Object.hasOwn(unsupportedModules, module) ? `: ${unsupportedModules[module]}` : ''}`
+}
+
+function reasonIn(namesByReason: Readonly<Record<string, readonly string[]>>, name = ''): string | undefined {
+  return Object.keys(namesByReason).find((reason) => namesByReason[reason]?.includes(name))
 }

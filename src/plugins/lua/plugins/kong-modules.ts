@@ -76,20 +76,20 @@ const queueSchema: LuaLibrary<unknown> = {
   source: 'return require("kong.db.schema.typedefs").queue',
 }
 
-/** Kong ships Penlight, and logging plugins create their empty table with it. */
-const tablex: LuaLibrary<unknown> = {
-  name: 'pl.tablex',
+/** As in Kong (kong/plugins/acl/groups.lua), the result is both a list and a set. */
+const aclGroups: LuaLibrary<unknown> = {
+  name: 'kong.plugins.acl.groups',
   kind: 'module',
+  forPlugins: true,
   replaceable: true,
-  names: ['readonly'],
+  names: ['get_consumer_groups'],
   source: `local M = ...
-function M.readonly(members)
-  return setmetatable({}, {
-    __index = members,
-    __newindex = function() error('Attempt to modify read-only table') end,
-    __pairs = function() return pairs(members) end,
-    __len = function() return #members end,
-  })
+function M.get_consumer_groups(id)
+  local groups = {}
+  for acl in kong.db.acls:each_for_consumer({ id = id }) do
+    groups[#groups + 1], groups[acl.group] = acl.group, acl.group
+  end
+  return groups
 end`,
 }
 
@@ -101,5 +101,5 @@ export const kongModules: readonly LuaLibrary<unknown>[] = [
   constants,
   reports,
   queueSchema,
-  tablex,
+  aclGroups,
 ]

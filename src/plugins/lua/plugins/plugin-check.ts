@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describeError, TroopError } from '../../../base/errors.ts'
 import { findUnsupportedUses } from '../check/unsupported-uses.ts'
+import { isPenlight } from '../modules/penlight.ts'
 import { describePlugin } from './plugin-description.ts'
 import { PluginSources, usesOf } from './plugin-sources.ts'
 import { findReplacementProblems } from './replacement-problems.ts'
@@ -37,7 +38,7 @@ const withOwnEntities = ['acl', 'basic-auth', 'hmac-auth', 'jwt', 'key-auth', 'o
  * lua-resty-session works with cookies. Its other stores would produce findings for every plugin that uses
  * the library.
  */
-const sessionLibrary = /^resty\/session[./]/
+const sessionLibrary = /^resty[./]session(?:[./]|$)/
 
 /** @throws {TroopError} `plugin-not-installed` for a folder without a handler */
 export async function checkPlugin(folder: string): Promise<PluginReport> {
@@ -67,8 +68,9 @@ export async function checkPlugin(folder: string): Promise<PluginReport> {
 }
 
 function checkFiles(sources: PluginSources): Finding[] {
-  const parsed = sources.files
-    .filter(({ chunk }) => !sessionLibrary.test(chunk))
+  // A plugin calls few of Penlight's functions, so its calls are checked instead of the library.
+  const parsed = sources
+    .reachableFiles((module) => sessionLibrary.test(module) || isPenlight(module))
     .map((file) => ({ file: file.path, uses: usesOf(file) }))
   const pluginScope = {
     allUses: parsed.flatMap(({ uses }) => (Array.isArray(uses) ? uses : [])),

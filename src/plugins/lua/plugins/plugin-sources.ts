@@ -4,6 +4,7 @@ import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, sep } from 'node:path'
 import { isReplaceable, isReserved, readsSecrets } from '../check/unsupported-uses.ts'
 import { findUses, type Use } from '../check/uses.ts'
+import { isPenlight, penlightPreamble, penlightTree } from '../modules/penlight.ts'
 import { parseLua } from '../runtime/compiler.ts'
 import { LuaSyntaxError } from '../runtime/errors.ts'
 
@@ -12,6 +13,7 @@ export interface LuaFile {
   /** The name in error messages, such as `my-plugin/handler.lua`. */
   readonly chunk: string
   readonly source: string
+  readonly isPenlight?: true
 }
 
 /**
@@ -27,7 +29,7 @@ const rocksTree = '/usr/local/share/lua/5.1'
 
 export class PluginSources {
   readonly folder: string
-  /** True if the code references `io` or the credentials in `kong.db`. */
+  /** True if code other than Penlight's references files or the credentials in `kong.db`. */
   readsSecrets = false
   /**
    * The folder's files, by the name of the module within the plugin, such as `policies` for
@@ -36,6 +38,9 @@ export class PluginSources {
   readonly #pluginFiles = new Map<string, LuaFile>()
   /** The modules from outside of the folder, by their full name. */
   readonly #libraries = new Map<string, LuaFile>()
+  readonly #requiredModules = new Map<LuaFile, ReadonlySet<string>>()
+  /** The files that can require any file in the folder, since they compute names or cannot be parsed. */
+  readonly #opaqueFiles = new Set<LuaFile>()
 
   private constructor(folder: string) {
     this.folder = folder
@@ -70,15 +75,31 @@ export class PluginSources {
     return pluginFile ?? this.#libraries.get(dotted)
   }
 
+  /** Returns the files that the handler and the schema can load, other than through a skipped module. */
+  reachableFiles(isSkipped: (module: string) => boolean): LuaFile[] {
+    const reached = new Set(['handler', 'schema'].flatMap((module) => this.#pluginFiles.get(module) ?? []))
+    for (const file of reached) {
+      for (const module of this.#requiredModules.get(file) ?? []) {
+        const required = isReserved(module) || isSkipped(module) ? undefined : this.find(module)
+        if (required) reached.add(required)
+      }
+      if (this.#opaqueFiles.has(file)) for (const own of this.#pluginFiles.values()) reached.add(own)
+    }
+    return this.files.filter((file) => reached.has(file))
+  }
+
   async #readLibraries(): Promise<void> {
     const roots = this.nameInPath === undefined ? [rocksTree] : [join(this.folder, '../../..'), rocksTree]
     const unread = this.files
     for (const file of unread) {
       const uses = usesOf(file)
+      if (!Array.isArray(uses) || uses.some(computesName)) this.#opaqueFiles.add(file)
       // A syntax error is reported when the file is required or checked.
       if (!Array.isArray(uses)) continue
-      this.readsSecrets ||= uses.some(readsSecrets)
-      for (const module of await requiredBy(file, uses)) {
+      this.readsSecrets ||= !file.isPenlight && uses.some(readsSecrets)
+      const modules = await requiredBy(file, uses)
+      this.#requiredModules.set(file, modules)
+      for (const module of modules) {
         const library = isReserved(module) || this.find(module) ? undefined : await readLibrary(module, roots)
         if (!library || (isReplaceable(module) && callsC(library))) continue
         this.#libraries.set(module.replaceAll('/', '.'), library)
@@ -103,12 +124,15 @@ export function usesOf({ source, chunk }: LuaFile): Use[] | LuaSyntaxError {
  */
 async function requiredBy(file: LuaFile, uses: readonly Use[]): Promise<Set<string>> {
   const modules = new Set(uses.flatMap(({ module }) => module ?? []))
-  const computesNames = uses.some(({ module, names }) => module === undefined && names[0] === 'require')
   const folder = file.path.replace(moduleEnding, '')
-  if (computesNames && (await isFolder(folder)))
+  if (uses.some(computesName) && (await isFolder(folder)))
     for await (const path of luaPathsIn(folder))
       modules.add(`${moduleAt(file.chunk)}.${moduleAt(relative(folder, path))}`)
   return modules
+}
+
+function computesName({ module, names }: Use): boolean {
+  return module === undefined && names.includes('require')
 }
 
 /**
@@ -138,9 +162,12 @@ function moduleAt(relativePath: string): string {
 async function readLibrary(module: string, roots: readonly string[]): Promise<LuaFile | undefined> {
   if (/^kong[./](?!plugins[./])/.test(module)) return undefined
   const stem = module.replaceAll('.', '/')
-  for (const root of roots) {
+  // Other modules in Debian's tree would take precedence over Troop's own.
+  for (const root of isPenlight(module) ? [...roots, penlightTree] : roots) {
     for (const name of [`${stem}.lua`, `${stem}/init.lua`]) {
       const file = await readLua(join(root, name), root).catch(() => undefined)
+      if (file && isPenlight(module))
+        return { ...file, source: penlightPreamble + file.source, isPenlight: true }
       if (file) return file
     }
   }

@@ -42,7 +42,8 @@ end
 function M.ipairs(list)
   if type(list) ~= "table" then error("bad argument #1 to 'ipairs' (table expected, got " .. type(list) .. ")") end
   local metatable = getmetatable(list)
-  if metatable == nil then return ipairs(list) end
+  -- Penlight's read-only tables hide their metatable, which has __ipairs, behind false.
+  if not metatable then return ipairs(list) end
   if type(metatable) == "table" and metatable.__ipairs then return metatable.__ipairs(list) end
   return next_raw, list, 0
 end
@@ -423,12 +424,21 @@ export const standardLibraries: readonly LuaLibrary<unknown>[] = [
 ]
 
 const noFfiReason = 'Lua cannot call C in Troop'
+const noFilesReason = 'only installed plugins can read files'
+const noLazyGlobalsReason = 'require each Penlight module by its name'
+
+export const missingPenlightHint =
+  "to use Penlight in an installed plugin, install Debian's lua-penlight, " +
+  "or copy Penlight's pl directory to /usr/local/share/lua/5.1"
 
 /** Modules that Troop will never have, with the reason. */
 export const unsupportedModules: Readonly<Record<string, string>> = {
   ffi: noFfiReason,
   jit: 'Troop does not run LuaJIT',
-  io: 'only installed plugins can read files',
+  io: noFilesReason,
+  'pl.file': noFilesReason,
+  pl: noLazyGlobalsReason,
+  'pl.import_into': noLazyGlobalsReason,
   lfs: 'Lua cannot list or change files in Troop',
   'ngx.pipe': 'Lua cannot start processes in Troop',
   'resty.shell': 'Lua cannot start processes in Troop',
@@ -439,5 +449,5 @@ export const unsupportedModules: Readonly<Record<string, string>> = {
 export function missingModuleMessage(name: string): string {
   if (Object.hasOwn(unsupportedModules, name))
     return `module '${name}' is not available: ${unsupportedModules[name]}`
-  return `module '${name}' not found`
+  return `module '${name}' not found${name.startsWith('pl.') ? `: ${missingPenlightHint}` : ''}`
 }

@@ -51,6 +51,24 @@ describe('an installed Lua plugin', () => {
 
   const run = async (code: string) => (await send(code)).body
 
+  it("lists a consumer's groups with the acl plugin's module, which grants access by itself", async () => {
+    const code = `function Plugin:access()
+        local groups = require("kong.plugins.acl.groups").get_consumer_groups(kong.request.get_header("id"))
+        kong.response.exit(200, table.concat(groups) .. "|" .. tostring(groups.gold))
+      end`
+    const plugin = await loadLuaPlugin(await writeLuaPlugin(dir, 'plans', code), '1')
+    const plans = await LuaGateway.start({ plugins: [plugin] })
+    try {
+      plans.use('plans')
+      const id = plans.gateway.add('consumers', { username: 'bob' }).id as string
+      expect((await plans.send('/', ['id', id])).body).to.equal('|nil')
+      plans.gateway.add('acls', { consumer: id, group: 'gold' })
+      expect((await plans.send('/', ['id', id])).body).to.equal('gold|gold')
+    } finally {
+      await plans.stop()
+    }
+  })
+
   describe('reads credentials', () => {
     for (const [entity, field] of Object.entries({
       keyauth_credentials: 'key',

@@ -1,7 +1,7 @@
 // Plugins in Lua: their folders, their schemas, and the static check of the functions that they use.
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { expect } from 'chai'
 import { describeError } from '../../../../src/base/errors.ts'
 import type { JsonObject } from '../../../../src/base/json.ts'
@@ -181,6 +181,8 @@ describe('a plugin in Lua', () => {
           'return function() return require("resty.session.storage." .. ngx.var.session_storage) end',
         'resty/session/storage/cookie.lua': 'return require "jar"',
         'resty/session/storage/mysql.lua': 'return require "resty.mysql"',
+        'resty/session/storage/postgres.lua': 'return require "pgmoon"',
+        'pgmoon/init.lua': 'return ngx.socket.tcp',
         'jar.lua': 'return "a jar"',
       })
       folder = join(tree, 'kong/plugins/mine')
@@ -200,8 +202,35 @@ describe('a plugin in Lua', () => {
       expect(await answer()).to.include({ keys: 'table', verdicts: 'nil' })
     })
 
-    it('gets no static check warnings for the other session stores', async () => {
+    it('gets no static check warnings for the other session stores, or for their libraries', async () => {
       expect((await checkLuaPlugin(folder)).findings).to.deep.equal([])
+    })
+  })
+
+  describe('with files that the static check could report', () => {
+    async function reportedFiles(access: string): Promise<string[]> {
+      const tree = await write({
+        'kong/plugins/mine/schema.lua': schemaOf(''),
+        'kong/plugins/mine/handler.lua': `return { PRIORITY = 1, access = function(_, conf) ${access} end }`,
+        'kong/plugins/mine/store.lua': 'return require "pgmoon", jit.version',
+        'resty/session.lua': 'return require "pgmoon"',
+        'pgmoon.lua': 'return ngx.socket.tcp',
+      })
+      const { findings } = await checkLuaPlugin(join(tree, 'kong/plugins/mine'))
+      return findings.map(({ file }) => basename(file))
+    }
+
+    it('gets no findings for a file that nothing requires', async () => {
+      expect(await reportedFiles('')).to.deep.equal([])
+    })
+
+    it('gets findings for a library that both it and a skipped library require', async () => {
+      expect(await reportedFiles('require "resty.session" require "pgmoon"')).to.deep.equal(['pgmoon.lua'])
+    })
+
+    it('gets findings for the files that a literal or a computed name can load', async () => {
+      for (const name of ['"kong.plugins.mine.store"', '"kong.plugins.mine." .. conf.policy'])
+        expect(await reportedFiles(`require(${name})`)).to.deep.equal(['store.lua', 'pgmoon.lua'])
     })
   })
 
@@ -405,7 +434,8 @@ describe('a plugin in Lua', () => {
 
   describe('under the static check', () => {
     async function findingsOf(files: Files): Promise<string[]> {
-      const folder = await write({ ...plain, ...files })
+      const handler = 'return { PRIORITY = 1, access = function() require "kong.plugins.mine.later" end }'
+      const folder = await write({ ...plain, 'handler.lua': handler, 'later.lua': '', ...files })
       const { findings } = await checkLuaPlugin(folder)
       return findings.map(({ file, line, message }) => `${file.slice(folder.length + 1)}:${line}: ${message}`)
     }
