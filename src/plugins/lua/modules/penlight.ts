@@ -21,7 +21,6 @@ export const penlightLimits: Readonly<Record<string, readonly string[]>> = {
   'it needs access to the internals of Lua': [
     'pl.pretty.read',
     'pl.seq.import',
-    'pl.strict',
     'pl.stringx.format_operator',
     'pl.utils.getfenv',
     'pl.utils.setfenv',

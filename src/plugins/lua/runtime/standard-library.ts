@@ -439,6 +439,7 @@ export const unsupportedModules: Readonly<Record<string, string>> = {
   'pl.file': noFilesReason,
   pl: noLazyGlobalsReason,
   'pl.import_into': noLazyGlobalsReason,
+  'pl.strict': 'it would apply to the global variables of all plugins',
   lfs: 'Lua cannot list or change files in Troop',
   'ngx.pipe': 'Lua cannot start processes in Troop',
   'resty.shell': 'Lua cannot start processes in Troop',
