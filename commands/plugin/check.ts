@@ -3,7 +3,7 @@ import { Args, Flags } from '@oclif/core'
 import { replacePrefix, withoutReplacePrefix } from '../../src/base/plugin-entry.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
-import { loadConfig } from '../../src/settings/config.ts'
+import { loadConfig, loadConfigWithErrors, luaVariablesOf } from '../../src/settings/config.ts'
 
 export class PluginCheck extends TroopCommand {
   static override summary = 'Check a Lua plugin for features that Troop does not support'
@@ -36,7 +36,9 @@ export class PluginCheck extends TroopCommand {
     const { checkLuaPlugin } = await import('../../src/plugins/lua/lua.ts')
     const { isFreeForRoutes } = await import('../../src/node/host/plugins.ts')
     const folder = resolve(this.callerDir, withoutReplacePrefix(args.folder))
-    const report = await checkLuaPlugin(folder)
+    // A plugin can be checked on a machine without usable settings.
+    const settings = await loadConfigWithErrors({ path: flags.config }).catch(() => undefined)
+    const report = await checkLuaPlugin(folder, settings && [...luaVariablesOf(settings.config).keys()])
     const findings = report.findings.map((finding) => ({
       ...finding,
       file: relative(this.callerDir, finding.file),

@@ -17,6 +17,7 @@ import type { CompressionRule, NodeHost, ShippedPhases } from '../plugins/api/sh
 import type { EndedCounts, RequestOwner } from '../reports/ended-requests.ts'
 import type { RequestExplanation } from '../reports/request-explanation.ts'
 import type { AccessLog } from './access-log/access-log.ts'
+import type { ClientVerification } from './client-verification.ts'
 import { Compressors } from './compression/compressors.ts'
 import type { Configured, DryRunDeps, Resolving } from './forecast/dry-run.ts'
 import { type ExplainedRequest, explainRequest } from './forecast/request-explainer.ts'
@@ -85,6 +86,8 @@ export interface ProxyOptions {
   readonly kong08Plugins: readonly Plugin[]
   readonly host: ExplicitHost
   readonly outbound: Outbound
+  /** Undefined if `ssl_verify_client` is off. */
+  readonly clientVerification: ClientVerification | undefined
   /** True sends a PROXY header to the services of stream routes. */
   readonly sendsProxyHeader?: boolean | undefined
   /** Addresses and ranges of proxies whose `X-Forwarded-For` and similar headers are trusted. */
@@ -173,7 +176,7 @@ export interface Gateway {
 
 /** @throws {TroopError} `trusted-ips` for an invalid address or range, and the errors of a plugin's `open` */
 export function createProxy(options: ProxyOptions): Gateway {
-  const { catalog, clock, outbound, trustedIps, minPositionWaitMs } = options
+  const { catalog, clock, outbound, trustedIps, minPositionWaitMs, clientVerification } = options
   const logger = options.logger.scope('proxy')
   const logThrottle = new LogThrottle(clock)
   const clientAddress = clientAddressRule(trustedIps, options.realIp)
@@ -298,8 +301,9 @@ export function createProxy(options: ProxyOptions): Gateway {
       openRequests.add(active)
       void active.run().then(() => openRequests.remove(active))
     },
-    handle(incoming, reply) {
+    handle(received, reply) {
       memory.check()
+      const incoming = clientVerification?.check(received) ?? received
       const active = new ActiveRequest(deps, incoming, reply)
       openRequests.add(active)
       const sample = shadow?.sampleBody(incoming)
@@ -322,8 +326,12 @@ export function createProxy(options: ProxyOptions): Gateway {
     },
     trusts,
     contextFor: (serverName) => certificates.contextFor(serverName),
-    clientAuthoritiesFor: (serverName) => certificateRequests.authoritiesFor(serverName),
-    needsHellos: () => options.routes.needsHellos || certificateRequests.isUsed,
+    clientAuthoritiesFor(serverName) {
+      const ofPlugins = certificateRequests.authoritiesFor(serverName)
+      return clientVerification?.options.authorities.concat(ofPlugins ?? []) ?? ofPlugins
+    },
+    needsHellos: () =>
+      options.routes.needsHellos || certificateRequests.isUsed || clientVerification !== undefined,
     explain: (request) => explainRequest({ ...dryRunDeps, fairShare }, request),
     async callerUsage(row, request) {
       const [step] = routeChains.buildChain([row], options.routes.vaults).steps

@@ -22,10 +22,12 @@ import {
   withDefaultListeners,
 } from './listeners.ts'
 import { type Loaded, type LoadOptions, load } from './load.ts'
+import { parseLuaVariables } from './lua-variables.ts'
 import {
   defaultBodyBudget,
   defaultCacheMb,
   dictionaryWarnings,
+  heldBodyWarnings,
   memoryWarnings,
   workersWithin,
 } from './memory-plan.ts'
@@ -156,6 +158,7 @@ export async function loadConfigWithErrors(
       ...fileLimitWarnings(config, filesMax),
       ...dictionaryWarnings(config['lua.shared_dicts'], limitBytes),
       ...memoryWarnings(config, isEmbedded(loaded) && config.role !== 'data_plane', limitBytes),
+      ...(config.fromKong.includes('proxy.held_body_max') ? heldBodyWarnings(config) : []),
       ...listenerWarnings(config),
       ...tokenWarnings(config),
       ...roleWarnings(config),
@@ -201,6 +204,10 @@ export function isDbless({ kong_dbless, database }: Config): boolean {
 /** Returns undefined if people cannot sign in to the Admin UI. */
 export function signInOf({ admin_gui_auth, admin_gui_auth_conf }: Values): Values['admin_gui_auth_conf'] {
   return admin_gui_auth && admin_gui_auth_conf
+}
+
+export function luaVariablesOf(values: Values): ReadonlyMap<string, string> {
+  return parseLuaVariables(values['lua.variables'])
 }
 
 export function withoutSecrets(config: Config): PublicConfig {
@@ -362,6 +369,14 @@ function findConflicts(loaded: Loaded): ConfigIssue[] {
     ...signInIssues(loaded),
     ...roleIssues(values, loaded.faults),
   )
+  const { ssl_verify_client: verification, ssl_client_certificate: authorities } = values
+  if ((verification === 'on' || verification === 'optional') && authorities === undefined) {
+    errors.push({
+      property: 'ssl_client_certificate',
+      reason: `is required when ssl_verify_client is ${verification}`,
+      remedy: 'specify the file with the CA certificates that issue client certificates',
+    })
+  }
   const timeout = values.worker_timeout
   if (timeout > 0 && timeout < 1000) {
     errors.push({
@@ -413,6 +428,8 @@ function findIneffectiveSettings(loaded: Loaded): ConfigIssue[] {
       'the server configured in `postgres` is used instead of the embedded one',
     )
   }
+  if (values.ssl_verify_client === 'off' && values.ssl_client_certificate !== undefined)
+    addNotice('ssl_client_certificate', 'ssl_verify_client is off, so clients need no certificate')
   for (const name of replacedByUrl(values['postgres.url'])) {
     if (origins.has(name)) addNotice(name, '`postgres.url` also sets this and takes precedence')
   }

@@ -113,6 +113,16 @@ export function dictionaryWarnings(entries: readonly string[], limitBytes: numbe
     : []
 }
 
+/** Warns if a worker's budget cannot hold one body of the largest size, and its changed copy. */
+export function heldBodyWarnings(
+  sizes: Readonly<Record<'proxy.held_body_max' | 'proxy.body_budget', number>>,
+): ConfigIssue[] {
+  const { 'proxy.held_body_max': bodyBytes, 'proxy.body_budget': budgetBytes } = sizes
+  if (2 * bodyBytes <= budgetBytes) return []
+  const reason = `each worker has only ${Math.floor(budgetBytes / mb)} MB for bodies, so the largest ones may be rejected`
+  return [{ property: 'proxy.held_body_max', reason, remedy: 'raise the memory limit, or use fewer workers' }]
+}
+
 /** Warns if the threads do not fit into memory together with full caches and body buffers. */
 export function memoryWarnings(sizes: Sizes, isEmbedded: boolean, limitBytes: number): ConfigIssue[] {
   const { workers } = sizes

@@ -92,6 +92,7 @@ export interface InProcessProxyOptions {
   readonly accessLog?: Pick<AccessLogOptions, 'format' | 'lines'> | undefined
   /** Limits the concurrent outgoing calls that plugins make. Default: there is no bound. */
   readonly callsMax?: number | undefined
+  readonly clientVerification?: ProxyOptions['clientVerification']
   /** Adds a TLS listener. */
   readonly tls?: (Pick<TlsOptions, 'pair'> & Partial<TlsOptions>) | undefined
 }
@@ -198,6 +199,7 @@ export class InProcessProxy {
         lua: options.lua,
       },
       outbound: this.outbound,
+      clientVerification: options.clientVerification,
       sendsProxyHeader: options.sendsProxyHeader,
       trustedIps: options.trustedIps ?? [],
       realIp: undefined,

@@ -22,7 +22,7 @@ export const accessScope: Scope = {
     sources: [
       `plugins/shipped/{${credentialPlugins},${otherPlugins}}/*`,
       'plugins/kit/{auth,openid}/*',
-      'plugins/kit/client-certificates',
+      'base/net/x509/*',
       'plugins/api/preflight',
     ],
     tests: [
@@ -32,6 +32,7 @@ export const accessScope: Scope = {
       'unit/model/{added-fields,edition-defaults}',
       'unit/plugins/api/fingerprint',
       'unit/plugins/kit/{auth,openid}/*',
+      'integration/proxy/client-certificates',
       'unit/plugins/shipped/{address-rule,distinguished-name,http-date,ldap-*,openid-*,password-*,token-*}',
       `{unit,integration}/plugins/shipped/{${credentialPlugins},${otherPlugins}}{,-*}`,
       'integration/features/sign-in',
@@ -41,6 +42,10 @@ export const accessScope: Scope = {
       'integration/proxy/consumer-groups',
       'system/plugins/{acl,oauth2,session}',
     ],
+  },
+  'client certificates': {
+    sources: ['proxy/client-verification'],
+    tests: ['integration/proxy/client-certificates'],
   },
   'request validation': {
     sources: ['plugins/shipped/{oas-validation,request-validator}/*', 'plugins/kit/validation/**/*'],

@@ -3,7 +3,7 @@ import { describeExpiry, validityOf } from '../../base/net/certificate.ts'
 import type { Config } from '../../settings/config.ts'
 import type { ConfigIssue } from '../../settings/errors.ts'
 import { certificateOwners, settingOf } from '../../settings/key-pairs.ts'
-import { loadPairFromSettings, loadUpstreamAuthorities } from './certificates.ts'
+import { loadClientVerification, loadPairFromSettings, loadUpstreamAuthorities } from './certificates.ts'
 import { CertificateUnusable } from './errors.ts'
 
 /** Returns the errors in the certificate files configured in `config`. */
@@ -11,6 +11,7 @@ export async function certificateErrors(config: Config): Promise<ConfigIssue[]> 
   const results = await Promise.allSettled([
     loadPairFromSettings('ssl', config),
     loadPairFromSettings('admin_api_ssl', config),
+    loadClientVerification(config),
     loadUpstreamAuthorities(config),
     findLinkWarnings(config, 0),
   ])

@@ -1,9 +1,11 @@
 // Certificates of the TLS listeners: configured ones, or a self-signed one in the working directory.
+
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { access, mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
+import type { ClientVerificationOptions } from '../../proxy/client-verification.ts'
 import type { Config } from '../../settings/config.ts'
 import { type CertificateOwner, type PairPart, settingOf } from '../../settings/key-pairs.ts'
 import type { SystemServices } from './datastore.ts'
@@ -67,6 +69,24 @@ export async function loadUpstreamAuthorities(config: Config): Promise<string | 
   const setting = 'proxy.upstream_certificate_authority'
   const path = config[setting]
   return path === undefined ? undefined : readAuthorities({ setting, path })
+}
+
+/**
+ * Returns undefined if `ssl_verify_client` is off.
+ * @throws {CertificateUnusable} unless every certificate in the file can be read
+ */
+export async function loadClientVerification(config: Config): Promise<ClientVerificationOptions | undefined> {
+  const { ssl_verify_client: mode, ssl_client_certificate: path, ssl_verify_depth: intermediatesMax } = config
+  if (mode === 'off') return undefined
+  if (path === undefined) return { mode, authorities: [], intermediatesMax }
+  const file = { setting: 'ssl_client_certificate', path }
+  const blocks = (await readPem(file))
+    .split(/(?=-----BEGIN )/)
+    .filter((one) => one.includes('CERTIFICATE-----'))
+  // A trusted certificate in OpenSSL's format can be marked as rejected, which Troop would not see.
+  if (blocks.length === 0 || blocks.some((one) => !one.startsWith('-----BEGIN CERTIFICATE-----')))
+    throw new CertificateUnusable(file, 'must be a UTF-8 file of blocks with BEGIN CERTIFICATE')
+  return { mode, authorities: blocks.map((one) => String(parseCertificate(file, one))), intermediatesMax }
 }
 
 /**

@@ -3,10 +3,10 @@
 
 import type { Retention } from '../../event-log/log-pruner.ts'
 import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
-import { appliedNames, type Config, withoutSecrets } from '../../settings/config.ts'
+import { appliedNames, type Config, luaVariablesOf, withoutSecrets } from '../../settings/config.ts'
 import { readTemplateFiles } from '../../settings/template-files.ts'
 import { keepsCopy } from '../host/applicant.ts'
-import { loadPair, loadUpstreamAuthorities } from '../host/certificates.ts'
+import { loadClientVerification, loadPair, loadUpstreamAuthorities } from '../host/certificates.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { kongConfigurationOf } from '../host/kong-configuration.ts'
 import { configuredVersions, type LoadedPlugins, pluginDirOf } from '../host/plugins.ts'
@@ -56,6 +56,8 @@ async function readProxySetup(config: Config, { options, dir, services }: SetupC
     expectsRoutes: config.kong_env || appliedNames(config).length > 0,
     hasDefaultBodyBudget: config.derived.includes('proxy.body_budget'),
     pair: await loadPair('ssl', config, dir, services),
+    clientVerification: await loadClientVerification(config),
+    luaVariables: luaVariablesOf(config),
     upstreamTls: {
       authorities: await loadUpstreamAuthorities(config),
       verify: config['proxy.upstream_verify'],

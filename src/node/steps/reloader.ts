@@ -138,6 +138,7 @@ function filesOf({ proxy, adminPair }: NodeSetup): Partial<Record<SettingName, s
   return {
     ssl_cert_path: proxy.pair.certificate,
     ssl_key_path: proxy.pair.key,
+    ssl_client_certificate: proxy.clientVerification?.authorities.join('') || undefined,
     'proxy.upstream_certificate_authority': proxy.upstreamTls.authorities,
     admin_api_ssl_cert_path: adminPair?.certificate,
     admin_api_ssl_key_path: adminPair?.key,

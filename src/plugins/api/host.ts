@@ -59,6 +59,8 @@ export interface LuaOptions {
   readonly isEnabled: boolean
   /** The modules with access to the network that Lua in configurations may require. `*` stands for all. */
   readonly modules: readonly string[]
+  /** The initial values of further variables in `ngx.var`, by their names in lower case. */
+  readonly variables?: ReadonlyMap<string, string>
   readonly bounds: { readonly instructions: number; readonly memoryBytes: number; readonly cpuMs: number }
   /** Bounds a response's body that Lua collects. */
   readonly heldBytesMax: number

@@ -20,6 +20,8 @@ export interface PluginRequest {
     readonly receivedAt: number
     /** The same object for all requests on one connection. */
     readonly connection?: object
+    /** The result of `ssl_verify_client`: `SUCCESS`, `NONE` or `FAILED:reason`. Undefined if it is off. */
+    readonly clientVerify?: string
   }
   readonly clientAddress: string
   /** As in `X-Kong-Request-Id`. Undefined for a request that an API has matched. */

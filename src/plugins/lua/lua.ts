@@ -20,8 +20,8 @@ export function loadLuaPlugin(folder: string, version: string): Promise<Plugin> 
 }
 
 /** Loads a Lua plugin folder, and lists the names that it uses and Troop lacks. */
-export function checkLuaPlugin(folder: string): Promise<PluginReport> {
-  return loadPluginCheck().checkPlugin(folder)
+export function checkLuaPlugin(folder: string, variables?: readonly string[]): Promise<PluginReport> {
+  return loadPluginCheck().checkPlugin(folder, variables)
 }
 
 /**

@@ -39,7 +39,12 @@ export interface IncomingRequest {
   readonly upgrade: 'websocket' | null
   /** When the head was complete, in milliseconds since 1970. */
   readonly receivedAt: number
-  /** The response to an invalid head. The request then has only the valid parts, and matches no route. */
+  /** See `PluginRequest`. */
+  readonly clientVerify?: string
+  /**
+   * The response to an invalid head or client certificate. The request then matches no route, and has only
+   * the valid parts of its head.
+   */
   readonly refusal?: GatewayResponse
 }
 

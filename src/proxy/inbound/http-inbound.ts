@@ -226,6 +226,11 @@ export class HttpInbound implements Inbound {
     if (this.#tlsServer) setCertificate(this.#tlsServer, pair, this.#options.tls?.policy)
   }
 
+  /** Returns the connections that have completed a TLS handshake. */
+  tlsSockets(): Socket[] {
+    return this.#tlsServer ? [...this.#connections.keys(), ...this.#http2Connections.sockets()] : []
+  }
+
   /** Idle connections stay open, since a request may be in flight on any of them. */
   endKeepAlive(): void {
     this.#keepsAlive = false

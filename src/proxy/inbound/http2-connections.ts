@@ -22,6 +22,10 @@ export class Http2Connections {
     if (this.#isDraining) connection.drain()
   }
 
+  sockets(): Iterable<Socket> {
+    return this.#connections.keys()
+  }
+
   /** Called periodically by the listener's timeout sweep. */
   checkTimeouts(now: number): void {
     for (const connection of this.#connections.values()) connection.checkTimeouts(now)

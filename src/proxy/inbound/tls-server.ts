@@ -154,7 +154,7 @@ function clientCertificateOptions(ca: string[]): ServerOptions {
   return {
     ca,
     requestCert: true,
-    // Plugins verify the certificate, since the authorities depend on the route.
+    // The certificate is verified for requests, since the authorities can depend on the route.
     rejectUnauthorized: false,
     // Sessions are not resumed: a session for another server name has no client certificate, and tickets lack
     // the intermediate certificates.

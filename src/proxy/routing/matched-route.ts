@@ -177,8 +177,8 @@ export class ProvisionalMatch extends MatchedRoute {
 }
 
 /**
- * A placeholder match for a request that was rejected as invalid HTTP. Global plugins see only its response
- * and its log record.
+ * A placeholder match for a request that was rejected for its head or its client certificate. Global plugins
+ * see only its response and its log record.
  */
 export class RejectedMatch extends MatchedRoute {
   override get rewrites(): readonly PluginStep[] {

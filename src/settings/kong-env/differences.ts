@@ -1,16 +1,20 @@
 // The Kong variables and nginx directives that Troop ignores, although in Kong they have an effect that
 // clients or services can see. Each row describes the difference for a warning. Its optional second argument
 // matches the values for which Troop behaves the same.
-import { difference, each, type HarmlessValues, oneOf, switchedOff, type VariableRow } from './row.ts'
+import {
+  bytesOf,
+  difference,
+  each,
+  type HarmlessValues,
+  oneOf,
+  switchedOff,
+  type VariableRow,
+} from './row.ts'
 
 const switchedOn = oneOf('on', 'true')
 
 /** Kong has each of these both as a property and as an nginx directive. */
 const shared: Record<string, VariableRow> = {
-  CLIENT_BODY_BUFFER_SIZE: difference(
-    'plugins read bodies up to proxy.held_body_max, which is 8 MiB by default',
-    atMost('8m'),
-  ),
   SSL_PREFER_SERVER_CIPHERS: difference(
     "the order of ssl_ciphers always takes precedence over the client's",
     switchedOn,
@@ -61,6 +65,8 @@ export const differingRows: Record<string, VariableRow> = {
 
 export const differingDirectives: Record<string, VariableRow> = {
   ...shared,
+  ACCESS_LOG: difference('requests are logged only to proxy.access_log and admin_access_log', oneOf('off')),
+  ERROR_LOG: difference('errors are logged only to log_output'),
   SSL_SESSION_CACHE: sessionCache,
   CHARSET: difference('text responses without a charset always get charset=UTF-8', oneOf('UTF-8', 'utf-8')),
   ...each(
@@ -123,10 +129,4 @@ export const differingStreamDirectives: Record<string, VariableRow> = {
 
 function atMost(size: string): Pick<HarmlessValues, 'test'> {
   return { test: (text) => bytesOf(text) <= bytesOf(size) }
-}
-
-/** Returns NaN for a string that is not a size in nginx syntax. */
-function bytesOf(size: string): number {
-  const [, digits, unit = ''] = /^(\d+)([km]?)$/.exec(size.toLowerCase()) ?? []
-  return Number(digits) * 1024 ** ['', 'k', 'm'].indexOf(unit)
 }

@@ -1,6 +1,6 @@
 // More nginx directives that Troop does not apply. Most of them restrict no client, and so do not prevent
 // startup. Those that may restrict access with some values are fatal unless they have a harmless value.
-// `allow`, `include`, `return`, request limits, and the directives that set or hide headers are not listed
+// `allow`, `return`, request limits, and the directives that set or hide headers are not listed
 // here.
 import { difference, each, fatalVariable, oneOf, unneeded, type VariableRow } from './row.ts'
 
@@ -81,7 +81,7 @@ export const harmlessDirectives: Record<string, VariableRow> = {
     "IP-based rules would see the proxy's address instead of the client's",
     'add the value to KONG_TRUSTED_IPS, and remove the variable',
   ),
-  SET: difference("Troop's plugins and logs cannot see this nginx variable"),
+  SET: difference('Troop reads this directive only from its own variable, or from an included file'),
   GUNZIP: difference('Troop does not decompress responses for clients', off),
   ...each(
     'PROXY_PASS_REQUEST_HEADERS PROXY_PASS_REQUEST_BODY',

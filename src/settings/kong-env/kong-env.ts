@@ -23,6 +23,10 @@ export interface KongVariable {
   readonly text: string
   /** Where the value comes from: the variable's name, or a file name with a line number. */
   readonly origin: string
+  /** For an include: the result of reading it, which replaces that of its row. */
+  readonly effect?: VariableEffect
+  /** Where an included file has the same directive again. */
+  readonly repeatedAt?: string
 }
 
 export interface TranslationInputs {
@@ -198,12 +202,18 @@ function effectiveNameOf(name: SettingName): string {
   return setting.type === 'secret-file' ? setting.holds : name
 }
 
-function outcomeOf({ name, row, text, refusal }: KnownVariable, context: TranslationContext): VariableEffect {
+function outcomeOf(one: KnownVariable, context: TranslationContext): VariableEffect {
+  const { name, row, text, refusal, effect, repeatedAt } = one
   const [first] = row.settings
-  if (first && context.isSetInTroop(first)) return { unused: `${first} is also set and takes precedence` }
+  if (first && context.isSetInTroop(first))
+    return row.refuseEmbedded?.(text, context) ?? { unused: `${first} is also set and takes precedence` }
   const unused = first && whyUnusedFromKong(context.role, first)
   if (unused) return text === 'off' ? {} : { unused }
   const outcome = row.translate(text, context)
+  if (effect && !outcome.unused) return effect
+  // The repetition may have a value that the row would refuse.
+  if (repeatedAt && !outcome.refusal && !outcome.unused)
+    return { refusal: { reason: `is set again in ${repeatedAt}`, remedy: 'keep one of them' } }
   // In a directive, `${host}` is an nginx variable, and resolving it as a placeholder would not help.
   if (name.startsWith('NGINX_') && row.kind === 'guard' && outcome.refusal) return outcome
   return refusal && !outcome.unused ? { refusal } : outcome

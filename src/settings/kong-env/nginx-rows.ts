@@ -1,12 +1,15 @@
 // Translates the directives that Kong injects into nginx. For example, `KONG_NGINX_PROXY_DENY` is `deny` in
 // the proxy's server block.
-import type { SettingName } from '../settings.ts'
+import { formatLuaVariables } from '../lua-variables.ts'
+import { type SettingName, settings } from '../settings.ts'
 import { sharedDictForm } from '../shared-dicts.ts'
 import { differingDirectives, differingStreamDirectives, differingWorkerDirectives } from './differences.ts'
 import { gzipDirectives } from './gzip-rows.ts'
 import { harmlessDirectives } from './harmless-directives.ts'
+import { parseValue, unquote } from './nginx-syntax.ts'
 import { retryDirectives } from './retry-rows.ts'
 import {
+  bytesOf,
   difference,
   durationOf,
   each,
@@ -15,19 +18,36 @@ import {
   oneOf,
   setting,
   type Translate,
+  type TranslationContext,
   translated,
   unneeded,
   type VariableEffect,
   type VariableRow,
   wordsOf,
 } from './row.ts'
-import { defaultClientCertificate, fixedProtocols, protocols, trustedAuthorities } from './tls-rows.ts'
+import {
+  clientVerificationDirectives,
+  defaultClientCertificate,
+  fixedProtocols,
+  protocols,
+  trustedAuthorities,
+} from './tls-rows.ts'
 
 export const tuning = unneeded('it tunes nginx, which Troop does not use')
+
+/** Kong's default is 8k. Troop's plugins can read 8 MiB anyway, so a smaller buffer changes nothing. */
+export const bodyBuffer = translated(['proxy.held_body_max'], 'It only raises the limit.', (text) => {
+  const bytes = bytesOf(text.replace(/\s*;.*/s, ''))
+  if (!Number.isSafeInteger(bytes)) return { warning: 'is ignored: it must be a size, such as 16m' }
+  return bytes > settings['proxy.held_body_max'].default
+    ? { texts: { 'proxy.held_body_max': String(bytes) } }
+    : {}
+})
 
 /** The directives that become settings, if they are in a block that applies to the proxy. */
 export const proxyDirectives: Record<string, VariableRow> = {
   CLIENT_MAX_BODY_SIZE: setting('proxy.body_max'),
+  CLIENT_BODY_BUFFER_SIZE: withEmbeddedDirectives(bodyBuffer),
   LARGE_CLIENT_HEADER_BUFFERS: translated(
     ['proxy.head_line_max', 'proxy.request_line_max', 'proxy.head_max'],
     'The buffer size limits each line, and the total of all buffers limits the request head.',
@@ -44,11 +64,16 @@ export const proxyDirectives: Record<string, VariableRow> = {
   REAL_IP_RECURSIVE: flag('real_ip_recursive'),
   SSL_PROTOCOLS: protocols,
   SSL_CIPHERS: setting('ssl_ciphers'),
+  SSL_VERIFY_CLIENT: setting('ssl_verify_client', 'Only in the `PROXY` block.'),
+  ...Object.fromEntries(
+    Object.entries(clientVerificationDirectives).map(([name, row]) => [name, withEmbeddedDirectives(row)]),
+  ),
   LUA_SSL_TRUSTED_CERTIFICATE: {
     ...trustedAuthorities,
     help: 'It is read in the same way as the variable of the same name.',
   },
   LUA_SHARED_DICT: withEmbeddedDirectives(translated(['lua.shared_dicts'], '', sharedDicts)),
+  SET: withEmbeddedDirectives(translated(['lua.variables'], 'Only constants.', constants), 'set'),
   PROXY_SSL_VERIFY: flag('proxy.upstream_verify', 'Unlike in Kong, the default is `on`.'),
   PROXY_SSL_TRUSTED_CERTIFICATE: setting('proxy.upstream_certificate_authority'),
 }
@@ -71,10 +96,18 @@ export const commonDirectives: Record<string, VariableRow> = {
     oneOf('on'),
   ),
   SSL_VERIFY_CLIENT: fatalVariable(
-    'Troop requests client certificates only on routes with the mtls-auth plugin',
-    'add that plugin, or verify them at a load balancer that clients cannot bypass, and remove the ' +
-      'variable',
+    'Troop verifies client certificates only for HTTPS requests to the proxy',
+    'use KONG_NGINX_PROXY_SSL_VERIFY_CLIENT for those, protect other listeners in another way, and remove ' +
+      'the variable',
     oneOf('off'),
+  ),
+  ...each(
+    'ADD_HEADER MORE_SET_HEADERS MORE_CLEAR_HEADERS PROXY_HIDE_HEADER',
+    headerRule('response-transformer'),
+  ),
+  ...each(
+    'PROXY_SET_HEADER MORE_SET_INPUT_HEADERS MORE_CLEAR_INPUT_HEADERS',
+    headerRule('request-transformer'),
   ),
   ...each(
     'PROXY_SSL_CERTIFICATE PROXY_SSL_CERTIFICATE_KEY GRPC_SSL_CERTIFICATE GRPC_SSL_CERTIFICATE_KEY',
@@ -90,7 +123,7 @@ export const commonDirectives: Record<string, VariableRow> = {
   ...differingDirectives,
   ...each('PROXY_CONNECT_TIMEOUT PROXY_READ_TIMEOUT PROXY_SEND_TIMEOUT', serviceTimeouts),
   ...each(
-    `SENDFILE TCP_NODELAY TCP_NOPUSH KEEPALIVE SERVER_TOKENS LOG_FORMAT ACCESS_LOG ERROR_LOG MAP PROXY_BUFFERS
+    `SENDFILE TCP_NODELAY TCP_NOPUSH KEEPALIVE SERVER_TOKENS LOG_FORMAT MAP PROXY_BUFFERS
      PROXY_MAX_TEMP_FILE_SIZE LUA_REGEX_MATCH_LIMIT LUA_REGEX_CACHE_MAX_ENTRIES LUA_MAX_RUNNING_TIMERS
      LUA_MAX_PENDING_TIMERS LUA_CODE_CACHE LUA_PACKAGE_PATH LUA_PACKAGE_CPATH OUTPUT_BUFFERS PROXY_TEMP_FILE_WRITE_SIZE
      LUA_SHARED_DICT`,
@@ -103,8 +136,8 @@ const tuningPattern =
   /^(GZIP|BROTLI|OPEN_FILE_CACHE|LINGERING|LUA_SOCKET|HTTP2|UPSTREAM_KEEPALIVE)(_|$)|_(BUFFERS?|HASH_MAX|HASH_BUCKET)_SIZE$|_TEMP_PATH$/
 
 /**
- * An unknown directive prevents startup, since it may be protecting something, as `allow`, `deny`, `include`,
- * `limit_req` and `proxy_hide_header` do.
+ * An unknown directive prevents startup, since it may be protecting something, as `allow`, `deny` and
+ * `limit_req` do.
  */
 export const unknownDirective = fatalVariable(
   'Troop cannot run this nginx directive, which may restrict access',
@@ -134,6 +167,8 @@ export function directiveRow(name: string): VariableRow | undefined {
   if (block === 'MAIN') return /^(INCLUDE|LOAD_MODULE)$/.test(directive) ? unknownDirective : workerRow
   const isProxyBlock = proxyBlocks.includes(block)
   if (!isProxyBlock && !['ADMIN', 'STATUS', 'UPSTREAM'].includes(block)) return undefined
+  // In the HTTP block, nginx also applies it to the Admin API.
+  if (directive === 'SSL_VERIFY_CLIENT' && block !== 'PROXY') return commonRow(directive)
   return (isProxyBlock && proxyDirectives[directive]) || commonRow(directive)
 }
 
@@ -151,22 +186,62 @@ function ignoredRow(directive: string): VariableRow {
 /**
  * Also checks any further directives inside the value. Kong inserts a value into nginx.conf unchanged, so
  * `off; deny all` is two directives, and so is `$a $b {…} deny all`.
+ * @param own  a directive whose further statements the row reads itself
  */
-function withEmbeddedDirectives(row: VariableRow): VariableRow {
-  const translate: Translate = (text, context) => {
-    const unquoted = text.replace(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\$\{\w+\}/gs, 'text')
-    const embedded = unquoted
+function withEmbeddedDirectives(row: VariableRow, own?: string): VariableRow {
+  const outcomesOf = (text: string, context: TranslationContext) =>
+    text
+      .replace(/(?<![^\s;{}])(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')|\$\{\w+\}/gs, 'text')
       .split(/\{[^}]*\}|;/)
       .slice(1)
-      .filter((statement) => statement.trim() !== '')
-    const outcomes = embedded
       .map(wordsOf)
+      .filter(([name]) => name !== '' && name !== own)
       .map(([name = '', ...values]) => ignoredRow(name.toUpperCase()).translate(values.join(' '), context))
-    const outcome = outcomes.find(({ refusal }) => refusal) ?? row.translate(text, context)
-    const warning = outcomes.find(({ warning }) => warning)?.warning
+  const refuseEmbedded = (text: string, context: TranslationContext) =>
+    outcomesOf(text, context).find(({ refusal }) => refusal)
+  const translate: Translate = (text, context) => {
+    const outcome = refuseEmbedded(text, context) ?? row.translate(text, context)
+    const warning = outcomesOf(text, context).find(({ warning }) => warning)?.warning
     return warning ? { warning, ...outcome } : outcome
   }
-  return { ...row, translate }
+  return { ...row, translate, refuseEmbedded }
+}
+
+function headerRule(plugin: string): VariableRow {
+  return fatalVariable(
+    'Troop cannot run this nginx directive, and its header may protect something',
+    `set or remove the header with a global ${plugin} plugin, and remove the variable`,
+  )
+}
+
+/** nginx lets `set` change these built-in variables. */
+const builtInVariable = /^(args|limit_rate|(arg|cookie|http|sent_http|upstream)_.*)$/
+
+/** Reads `set` in all of the proxy's blocks, since each adds its variables to those of the outer ones. */
+function constants(_: string, { variableValue }: TranslationContext): VariableEffect {
+  const texts = proxyBlocks.flatMap((block) => variableValue(`NGINX_${block}_SET`) ?? [])
+  const variables = new Map<string, string>()
+  let warning: string | undefined
+  for (const statements of texts.map((text) => parseValue('set', text))) {
+    if ('reason' in statements) warning = `is ignored: it ${statements.reason}`
+    for (const { name, tokens } of 'reason' in statements ? [] : statements) {
+      if (name !== 'set') continue
+      const [target = '', value = '$'] = tokens.map(unquote)
+      const variable = /^\$(\w+)$/.exec(target)?.[1]?.toLowerCase() ?? ''
+      if (variable === 'session_storage' && value !== 'cookie')
+        warning = 'is partly ignored: sessions stay in cookies'
+      else if (variable && tokens.length === 2 && !value.includes('$') && !builtInVariable.test(variable))
+        variables.set(variable, value)
+      else {
+        warning = 'is partly ignored: only constants are set, and no built-in variables'
+        variables.delete(variable)
+      }
+    }
+  }
+  return {
+    texts: { 'lua.variables': formatLuaVariables(variables) || undefined },
+    ...(warning && { warning }),
+  }
 }
 
 /**

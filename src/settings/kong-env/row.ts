@@ -57,6 +57,8 @@ export interface VariableRow {
   /** For the manual, in complete sentences. Empty if the setting names or the startup message are enough. */
   readonly help: string
   readonly translate: Translate
+  /** Returns the refusal of a further directive in the value, which also applies if the row is overridden. */
+  readonly refuseEmbedded?: (text: string, context: TranslationContext) => VariableEffect | undefined
   /** True if an empty value means an empty list. Other empty variables count as missing. */
   readonly readsEmpty?: true
   /** True to suppress the "has no effect" notice, because Docker images and entry points set the variable. */
@@ -163,4 +165,10 @@ export function durationOf(time: string): string {
 
 export function wordsOf(text: string): string[] {
   return text.trim().split(/\s+/)
+}
+
+/** Returns NaN for a string that is not a size in nginx syntax. */
+export function bytesOf(size: string): number {
+  const [, digits, unit = ''] = /^(\d+)([km]?)$/.exec(size.toLowerCase()) ?? []
+  return Number(digits) * 1024 ** ['', 'k', 'm'].indexOf(unit)
 }

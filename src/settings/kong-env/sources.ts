@@ -1,5 +1,6 @@
 // Collects Kong's settings from the same sources as Kong's Docker image: kong.conf, the environment, and the
 // files that `KONG_…_FILE` points to.
+
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -7,6 +8,7 @@ import { codeOf } from '../../base/errors.ts'
 import { type ConfigIssue, ConfigurationMissing } from '../errors.ts'
 import type { Environment } from '../references.ts'
 import { imagePrefix, kongDefaultPrefix, prefersKongPrefix } from './image-prefix.ts'
+import { expandIncludes } from './includes.ts'
 import { type KongVariable, kongDefaultOrigin, kongVariables } from './kong-env.ts'
 import { rowOf } from './table.ts'
 
@@ -36,8 +38,13 @@ export async function readKongSources(env: Environment, cwd: string): Promise<Ko
     ...read.filter((one) => 'text' in one),
   ]
   if (env.KONG_PREFIX === imagePrefix) all.push(...(await replaceImagePrefix(fromConf)))
+  // The prefix of Troop's image is not where a set-up for Kong mounts its files.
+  const prefix = all.findLast(
+    ({ variable, text }) => variable === 'KONG_PREFIX' && text && text !== imagePrefix,
+  )
+  const latest = [...new Map(all.map((one) => [one.variable, one])).values()]
   return {
-    variables: [...new Map(all.map((one) => [one.variable, one])).values()],
+    variables: await expandIncludes(latest, resolve(cwd, prefix?.text ?? kongDefaultPrefix)),
     faults: read.filter((one) => 'reason' in one),
     confPath: path,
   }

@@ -1,13 +1,17 @@
 // Translates Kong's certificate and TLS variables to Troop settings.
+import { resolve } from 'node:path'
 import { splitList } from '../../base/list.ts'
 import type { PairPart } from '../key-pairs.ts'
 import type { SettingName } from '../settings.ts'
 import type { SettingRejection } from '../source.ts'
+import { unquote } from './nginx-syntax.ts'
 import {
   each,
   fatalVariable,
   isOn,
+  setting,
   switchedOff,
+  type Translate,
   type TranslationContext,
   translated,
   unneeded,
@@ -76,6 +80,32 @@ export const tlsRows: Record<string, VariableRow> = {
   CLIENT_SSL: fatalVariable(...defaultClientCertificate, switchedOff),
   ...each('CLIENT_SSL_CERT CLIENT_SSL_CERT_KEY', unneeded('each service has its own client_certificate')),
   ...each('DEBUG_SSL_CERT DEBUG_SSL_CERT_KEY', unneeded('Troop has no debug listener')),
+}
+
+/** These directives have no effect without `ssl_verify_client`, so their files may then be missing. */
+export const clientVerificationDirectives: Record<string, VariableRow> = {
+  SSL_CLIENT_CERTIFICATE: ifVerifying(
+    translated(['ssl_client_certificate'], '', (text, { prefix }) => ({
+      texts: { ssl_client_certificate: resolve(prefix, unquote(text)) },
+    })),
+  ),
+  SSL_VERIFY_DEPTH: ifVerifying(setting('ssl_verify_depth')),
+  SSL_TRUSTED_CERTIFICATE: ifVerifying({
+    ...fatalVariable(
+      'Troop reads the authorities for client certificates from one file',
+      'append them to the file of ssl_client_certificate, and remove the variable',
+    ),
+    help: 'Rejected with `ssl_verify_client`. Append the file to `ssl_client_certificate`.',
+  }),
+}
+
+function ifVerifying(row: VariableRow): VariableRow {
+  const translate: Translate = (text, context) => {
+    const mode = context.variableValue('NGINX_PROXY_SSL_VERIFY_CLIENT') ?? 'off'
+    const mayVerify = mode.toLowerCase() !== 'off' || context.isSetInTroop('ssl_verify_client')
+    return mayVerify ? row.translate(text, context) : { unused: 'ssl_verify_client is off' }
+  }
+  return { ...row, translate }
 }
 
 /** A list with TLS 1.2 sets nothing, so that it does not override the `modern` cipher suite. */

@@ -199,6 +199,15 @@ export const nodeSettings = {
     guard: true,
     help: 'Maximum memory that Lua can use in each worker. A request that needs more fails with a 500.',
   },
+  'lua.variables': {
+    type: 'text',
+    defaultText: 'none',
+    secret: true,
+    reload: true,
+    help:
+      'Further variables for `ngx.var` with their initial values, as a URL-encoded query string, such as ' +
+      '`session_secret=abc&region=eu`. All Lua code can read them.',
+  },
   'lua.shared_dicts': {
     type: 'list',
     default: [],

@@ -79,6 +79,31 @@ export const trafficSettings = {
     reload: true,
     help: 'The private key as an inline PEM string, instead of `ssl_key_path`.',
   },
+  ssl_verify_client: {
+    type: 'text',
+    default: 'off',
+    choices: ['off', 'on', 'optional', 'optional_no_ca'],
+    // Helm reads `on` and `off` as booleans.
+    synonyms: { true: 'on', false: 'off' },
+    reload: true,
+    guard: true,
+    help: 'Checks [client certificates](listeners.md#client-certificates) on all HTTPS proxy listeners.',
+  },
+  ssl_client_certificate: {
+    type: 'file',
+    defaultText: 'none',
+    reload: true,
+    guard: true,
+    help: 'Path to the PEM CA certificates for `ssl_verify_client`, including their roots.',
+  },
+  ssl_verify_depth: {
+    type: 'number',
+    default: 1,
+    minimum: 0,
+    reload: true,
+    guard: true,
+    help: "Maximum number of intermediate certificates in a client's chain.",
+  },
   ssl_min_version: {
     type: 'text',
     default: '1.2',

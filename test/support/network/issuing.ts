@@ -78,6 +78,29 @@ export class OpensslIssuer {
     return this.issue(`/CN=${name}`, { extensions: [isAuthority], ...order })
   }
 
+  /** Returns a certificate that has expired a day ago, or one of version 1, which has no extensions. */
+  unusual(kind: 'expired' | 'version 1', subject: string, by?: Issued): Issued {
+    const { path, key } = this.issue(subject, { extensions: [isAuthority] })
+    const request = this.#run(['req', '-config', 'settings', '-new', '-subj', subject, '-key', `${path}.key`])
+    writeFileSync(`${path}.request`, request)
+    this.#run(
+      [
+        'x509',
+        '-req',
+        '-in',
+        `${path}.request`,
+        '-days',
+        kind === 'expired' ? '-1' : '30',
+        '-out',
+        `${path}.pem`,
+      ],
+      by ? ['-CA', `${by.path}.pem`, '-CAkey', `${by.path}.key`] : ['-key', `${path}.key`],
+    )
+    const cert = readFileSync(`${path}.pem`, 'utf8')
+    writeFileSync(`${path}.chain`, cert)
+    return { cert, key, path, isRoot: !by }
+  }
+
   /** Returns a revocation list in PEM that is valid for a day. */
   list(by: Issued, revoked: readonly Issued[]): Buffer {
     this.#writeIndex([], revoked)

@@ -149,6 +149,7 @@ export class HardenedNode {
       cluster_cert_key: `${this.signed.path}.key`,
       ssl_cert_path: `${this.signed.path}.pem`,
       ssl_key_path: `${this.signed.path}.key`,
+      ssl_client_certificate: authority,
       admin_ssl_listen: '127.0.0.1:0',
       admin_api_ssl_cert_path: `${this.signed.path}.pem`,
       admin_api_ssl_key_path: `${this.signed.path}.key`,

@@ -24,6 +24,7 @@ export interface TestGatewayOptions
     | 'bodyFile'
     | 'memory'
     | 'callsMax'
+    | 'clientVerification'
     | 'freshness'
     | 'headers'
     | 'invalidate'

@@ -39,6 +39,8 @@ const guards = {
   real_ip_header: 'X-Real-IP',
   real_ip_recursive: false,
   ssl_min_version: '1.3',
+  ssl_verify_client: 'on',
+  ssl_verify_depth: 0,
   vault_env_prefix: 'shared_',
   'proxy.upstream_verify': true,
   'proxy.log_receiver_verify': true,
@@ -144,6 +146,15 @@ const clientCases: Cases = {
   ssl_min_version: [
     'refuses an older version of TLS',
     () => expectHandshakes({ refused: { maxVersion: 'TLSv1.2' }, accepted: { minVersion: 'TLSv1.3' } }),
+  ],
+  ssl_verify_client: ['refuses a client without a certificate', () => expectClientRejected(undefined)],
+  ssl_client_certificate: ['refuses a client of another CA', () => expectClientRejected(guarded.selfSigned)],
+  ssl_verify_depth: [
+    'refuses a longer chain',
+    () => {
+      const by = guarded.issuing.authority('middle', { by: guarded.authority })
+      return expectClientRejected(guarded.issuing.issue('/CN=client', { by }))
+    },
   ],
   'proxy.request_line_max': [
     'refuses a longer request line',
@@ -458,6 +469,12 @@ function withBody(length: number): RawRequest {
 /** Resolves with `accepted`, or with the code of the error. */
 function outcomeOf(handshake: Promise<unknown>): Promise<string | undefined> {
   return handshake.then(() => 'accepted', codeOf)
+}
+
+async function expectClientRejected(client: Issued | undefined): Promise<void> {
+  const statusOf = async ({ cert, key }: Partial<Issued> = {}) =>
+    (await ask(guarded.node.tlsPort, '/plain', { tls: { ca: guarded.authority.cert, cert, key } })).status
+  expect([await statusOf(client), await statusOf(guarded.signed)]).to.deep.equal([400, 200])
 }
 
 async function expectHandshakes(offers: Record<'refused' | 'accepted', ConnectionOptions>): Promise<void> {

@@ -21,6 +21,8 @@ export interface CheckContext {
   /** The uses in all code that shares its globals with the checked code. Default: the checked uses. */
   readonly allUses?: readonly Use[]
   readonly hasModule?: (name: string) => boolean
+  /** The names in the setting `lua.variables`. */
+  readonly variables?: readonly string[]
   /** Also reports globals that are nil in Kong too, which are usually misspelt. */
   readonly isStrict?: boolean
 }
@@ -98,6 +100,7 @@ export function isReserved(module: string): boolean {
 export function findUnsupportedUses(uses: readonly Use[], context: CheckContext = {}): UnsupportedUse[] {
   const writes = (context.allUses ?? uses).filter(({ kind }) => kind === 'write')
   const defined = new Set(writes.map(({ module, names }) => pathOf(module, names)))
+  for (const name of context.variables ?? []) defined.add(`ngx.var.${name}`)
   const lines = new Map<string, number>()
   for (const use of uses) {
     const name = findUnsetMember(use) ?? (isNeeded(use) ? findMissing(use, context) : undefined)

@@ -1,5 +1,5 @@
 // `kong.client.tls`, without the functions of the handshake. The phases are those of kong/pdk/client/tls.lua.
-import { presentedOn } from '../../kit/client-certificates.ts'
+import { presentedOn } from '../../../base/net/x509/presented.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type LuaLibrary, results } from '../runtime/library.ts'
 import { during, type PdkContext, withBody } from './context.ts'

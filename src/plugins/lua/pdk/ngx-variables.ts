@@ -6,8 +6,8 @@ import { posix } from 'node:path'
 import { memberAt } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { formatAddress } from '../../../base/net/address.ts'
+import { presentedOn } from '../../../base/net/x509/presented.ts'
 import type { NodeResponse } from '../../api/shipped.ts'
-import { presentedOn } from '../../kit/client-certificates.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type LuaValue, stringArgument } from '../runtime/values.ts'
@@ -21,7 +21,7 @@ import {
   schemeOf,
   socketOf,
 } from './client-request.ts'
-import { type PdkContext, withRequest } from './context.ts'
+import { beforeUpstream, type PdkContext, withRequest } from './context.ts'
 import { type Fields, inAllSpellings } from './fields.ts'
 import { responseFieldsOf, sourceOf, statusOf } from './kong-response.ts'
 import { serviceFieldsOf, serviceStatusOf, setPath, setQuery, setScheme } from './kong-service.ts'
@@ -92,9 +92,15 @@ const variables: Readonly<Record<string, Variable>> = {
   server_port: ({ request }) => request.incoming.localPort,
   server_protocol: ({ request }) => `HTTP/${request.incoming.httpVersion}`,
   ssl_cipher: ({ request }) => openTlsOf(request)?.getCipher?.()?.name,
+  ssl_client_escaped_cert: certificateVariable((certificate) => encodeURIComponent(String(certificate))),
+  ssl_client_fingerprint: certificateVariable((one) => one.fingerprint.replaceAll(':', '').toLowerCase()),
   ssl_client_i_dn: certificateVariable(({ issuer }) => distinguishedName(issuer)),
+  ssl_client_raw_cert: certificateVariable(String),
   ssl_client_s_dn: certificateVariable(({ subject }) => distinguishedName(subject)),
+  ssl_client_serial: certificateVariable(({ serialNumber }) => serialNumber),
   ssl_client_v_end: certificateVariable(({ validTo }) => validTo),
+  ssl_client_verify: ({ request: { incoming } }) =>
+    incoming.encrypted ? (incoming.clientVerify ?? 'NONE') : undefined,
   ssl_protocol: ({ request }) => openTlsOf(request)?.getProtocol?.() ?? undefined,
   ssl_server_name: ({ request }) => socketOf(request).servername || undefined,
   status: (state) => statusOf(state) ?? '000',
@@ -110,10 +116,11 @@ const variables: Readonly<Record<string, Variable>> = {
 
 /** lua-resty-session 3 reads its options from these variables, and uses its default if one is nil. */
 const sessionPrefix = 'session_'
-const sessionVariablesOf = memoize((_state: RequestState) => new Map<string, string>())
+/** The values that Lua has assigned to these variables, and to those of `lua.variables`. */
+const assignedIn = memoize((_state: RequestState) => new Map<string, string | undefined>())
 /** The variables lie outside of Lua's bounded memory. The library needs fewer and shorter ones. */
-const sessionVariablesMax = 128
-const sessionVariableBytesMax = 4096
+const assignedMax = 128
+const assignedBytesMax = 4096
 
 /** Variable families such as `http_*`, by prefix. */
 const families: Readonly<Record<string, (state: RequestState, name: string) => string | undefined>> = {
@@ -121,7 +128,6 @@ const families: Readonly<Record<string, (state: RequestState, name: string) => s
   cookie_: ({ fields }, name) => findPair(cookiesOf(fields), name),
   http_: ({ fields }, name) => joined(inAllSpellings(fields, name), name === 'cookie' ? '; ' : ', '),
   sent_http_: (state, name) => joined(inAllSpellings(responseFieldsOf(state), name), ', '),
-  [sessionPrefix]: (state, name) => sessionVariablesOf(state).get(name),
   upstream_http_: (state, name) => joined(inAllSpellings(serviceFieldsOf(state), name), ', '),
 }
 
@@ -134,33 +140,49 @@ const setters: Readonly<Record<string, (state: RequestState, value: string) => v
   upstream_uri: setPath,
 }
 
-export const variableNames = [...Object.keys(variables), ...Object.keys(families).map((start) => `${start}*`)]
+export const variableNames = [
+  ...Object.keys(variables),
+  ...[...Object.keys(families), sessionPrefix].sort().map((start) => `${start}*`),
+]
 
 export function readVariable(context: PdkContext, key: LuaValue): string | undefined {
   const state = context.stateIn(withRequest)
   const name = String(key).toLowerCase()
   if (Object.hasOwn(variables, name)) return variables[name]?.(state, context)?.toString()
-  const family = Object.keys(families).find((start) => name.startsWith(start))
-  if (family === undefined) throw new LuaFault(`ngx.var.${name} does not exist in Troop`)
-  return families[family]?.(state, name.slice(family.length))
+  const family = familyOf(name)
+  if (family !== undefined) return families[family]?.(state, name.slice(family.length))
+  if (!isCustom(context, name)) throw new LuaFault(`ngx.var.${name} does not exist in Troop`)
+  const assigned = assignedIn(state)
+  const initial = context.thread.options.variables?.get(name)
+  return assigned.has(name) ? assigned.get(name) : initial && toBytes(initial)
 }
 
-export function writeVariable(state: RequestState, key: LuaValue, value: LuaValue): void {
+export function writeVariable(context: PdkContext, key: LuaValue, value: LuaValue): void {
+  const state = context.stateIn(beforeUpstream)
   const name = String(key).toLowerCase()
-  if (name.startsWith(sessionPrefix)) setSessionVariable(state, name.slice(sessionPrefix.length), value)
-  else if (Object.hasOwn(setters, name)) setters[name]?.(state, stringArgument(value ?? '', 3, 'ngx.var'))
+  if (Object.hasOwn(setters, name)) setters[name]?.(state, stringArgument(value ?? '', 3, 'ngx.var'))
+  else if (isCustom(context, name)) assign(assignedIn(state), name, value)
   else throw new LuaFault(`ngx.var.${name} cannot be set in Troop`)
 }
 
-function setSessionVariable(state: RequestState, name: string, value: LuaValue): void {
-  const values = sessionVariablesOf(state)
+function familyOf(name: string): string | undefined {
+  return Object.keys(families).find((start) => name.startsWith(start))
+}
+
+/** A setting cannot replace a built-in variable. */
+function isCustom({ thread }: PdkContext, name: string): boolean {
+  if (Object.hasOwn(variables, name) || familyOf(name)) return false
+  return name.startsWith(sessionPrefix) || (thread.options.variables?.has(name) ?? false)
+}
+
+function assign(values: Map<string, string | undefined>, name: string, value: LuaValue): void {
+  const text = value === undefined ? undefined : stringArgument(value, 3, 'ngx.var')
   values.delete(name)
-  if (value === undefined) return
-  const text = stringArgument(value, 3, 'ngx.var')
-  if (values.size >= sessionVariablesMax || name.length + text.length > sessionVariableBytesMax)
-    throw new LuaFault(
-      `ngx.var.session_* takes ${sessionVariablesMax} values of up to ${sessionVariableBytesMax} bytes`,
-    )
+  if (
+    values.size >= assignedMax ||
+    name.length + (text?.length ?? 0) > assignedBytesMax + sessionPrefix.length
+  )
+    throw new LuaFault(`ngx.var takes ${assignedMax} values of up to ${assignedBytesMax} bytes`)
   values.set(name, text)
 }
 

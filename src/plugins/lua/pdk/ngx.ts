@@ -116,7 +116,7 @@ export const ngx: LuaLibrary<PdkContext> = {
   internals: {
     ...requestTableInternals,
     get_variable: readVariable,
-    set_variable: during(beforeUpstream, writeVariable),
+    set_variable: writeVariable,
     get_header: during(withRequest, (state, name) =>
       oneOrList(valuesOf(responseFieldsOf(state), nameArgument(name))),
     ),

@@ -40,15 +40,18 @@ const withOwnEntities = ['acl', 'basic-auth', 'hmac-auth', 'jwt', 'key-auth', 'o
  */
 const sessionLibrary = /^resty[./]session(?:[./]|$)/
 
-/** @throws {TroopError} `plugin-not-installed` for a folder without a handler */
-export async function checkPlugin(folder: string): Promise<PluginReport> {
+/**
+ * @param variables  see `CheckContext`
+ * @throws {TroopError} `plugin-not-installed` for a folder without a handler
+ */
+export async function checkPlugin(folder: string, variables: readonly string[] = []): Promise<PluginReport> {
   if (!existsSync(join(folder, 'handler.lua'))) {
     throw new TroopError('plugin-not-installed', `there is no handler.lua in ${folder}`, {
       hint: 'specify the directory that contains handler.lua and schema.lua, such as kong/plugins/my-plugin',
     })
   }
   const sources = await PluginSources.read(folder)
-  const findings = checkFiles(sources)
+  const findings = checkFiles(sources, variables)
   try {
     const { name, priority, phases } = describePlugin(sources)
     const problems = findReplacementProblems(name, sources)
@@ -67,13 +70,14 @@ export async function checkPlugin(folder: string): Promise<PluginReport> {
   }
 }
 
-function checkFiles(sources: PluginSources): Finding[] {
+function checkFiles(sources: PluginSources, variables: readonly string[]): Finding[] {
   // A plugin calls few of Penlight's functions, so its calls are checked instead of the library.
   const parsed = sources
     .reachableFiles((module) => sessionLibrary.test(module) || isPenlight(module))
     .map((file) => ({ file: file.path, uses: usesOf(file) }))
   const pluginScope = {
     allUses: parsed.flatMap(({ uses }) => (Array.isArray(uses) ? uses : [])),
+    variables,
     hasModule: (name: string) => sources.find(name) !== undefined,
   }
   return parsed.flatMap(({ file, uses }) =>

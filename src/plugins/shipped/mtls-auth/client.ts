@@ -4,8 +4,8 @@ import { describeError } from '../../../base/errors.ts'
 import type { Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { partsOf } from '../../../base/net/der.ts'
-import { type Chain, type Trust, verifyChain } from './chain.ts'
-import { extensionOf, textTags } from './x509.ts'
+import { type Chain, type Trust, verifyChain } from '../../../base/net/x509/chain.ts'
+import { extensionOf, textTags } from '../../../base/net/x509/x509.ts'
 
 export interface Client {
   readonly chain: Chain

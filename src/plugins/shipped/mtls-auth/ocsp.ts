@@ -12,8 +12,8 @@ import {
   tags,
   timeOf,
 } from '../../../base/net/der.ts'
-import type { Chain } from './chain.ts'
-import { extensionOf, fieldsOf, isSignedBy, isValidAt } from './x509.ts'
+import type { Chain } from '../../../base/net/x509/chain.ts'
+import { extensionOf, fieldsOf, isSignedBy, isValidAt } from '../../../base/net/x509/x509.ts'
 
 const ocspAccess = '2b06010505073001'
 const ocspSigning = '1.3.6.1.5.5.7.3.9'

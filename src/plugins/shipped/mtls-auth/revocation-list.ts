@@ -1,7 +1,7 @@
 // Reads a certificate revocation list (RFC 5280, 5).
 import type { X509Certificate } from 'node:crypto'
 import { type Element, hexOf, partAt, partsOf, readElement, tags, timeOf } from '../../../base/net/der.ts'
-import { extensionOf, extensionsIn, fieldsOf, isSignedBy, nameTags } from './x509.ts'
+import { extensionOf, extensionsIn, fieldsOf, isSignedBy, nameTags } from '../../../base/net/x509/x509.ts'
 
 export interface RevocationList {
   readonly serials: ReadonlySet<string>

@@ -287,8 +287,8 @@ describe('pre-function and post-function', () => {
       ],
       [{ access: ['\n\nkong.db.routes:select()'] }, 'access[1]:3: kong.db.routes does not exist in Troop'],
       [
-        { access: ['local _ = ngx.var.ssl_client_verify'] },
-        'access[1]:1: ngx.var.ssl_client_verify does not exist',
+        { access: ['local _ = ngx.var.ssl_session_id'] },
+        'access[1]:1: ngx.var.ssl_session_id does not exist',
       ],
       [{ access: ['ngx.re.find("a", "(?!b)")'] }, 'access[1]:1: ngx.re cannot run "(?!b)"'],
       [{ access: ['kong.response.get_status()'] }, 'access[1]:1: function cannot be called in access phase'],

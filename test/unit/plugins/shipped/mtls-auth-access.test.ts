@@ -1,8 +1,8 @@
 // The access phase of mtls-auth, on connections that only have the members of a TLS socket.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
+import { presentedOn } from '../../../../src/base/net/x509/presented.ts'
 import { originOfCredential } from '../../../../src/plugins/kit/auth/authenticator.ts'
-import { presentedOn } from '../../../../src/plugins/kit/client-certificates.ts'
 import { ClientVerifier } from '../../../../src/plugins/shipped/mtls-auth/client.ts'
 import { mtlsAuth } from '../../../../src/plugins/shipped/mtls-auth/mtls-auth.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'

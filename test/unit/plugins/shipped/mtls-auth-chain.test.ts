@@ -2,9 +2,9 @@
 import { createPrivateKey, generateKeyPairSync } from 'node:crypto'
 import { expect } from 'chai'
 import { bits, element, integer, oid, readElement, sequence } from '../../../../src/base/net/der.ts'
-import { verifyChain } from '../../../../src/plugins/shipped/mtls-auth/chain.ts'
-import { meetsConstraints } from '../../../../src/plugins/shipped/mtls-auth/name-constraints.ts'
-import { meetsPolicies } from '../../../../src/plugins/shipped/mtls-auth/policies.ts'
+import { verifyChain } from '../../../../src/base/net/x509/chain.ts'
+import { meetsConstraints } from '../../../../src/base/net/x509/name-constraints.ts'
+import { meetsPolicies } from '../../../../src/base/net/x509/policies.ts'
 import { isListed, readRevocationList } from '../../../../src/plugins/shipped/mtls-auth/revocation-list.ts'
 import {
   alternativeNames,

@@ -1,7 +1,7 @@
 // Validates the certificate policies of a chain (RFC 5280, 6.1). Troop accepts every policy, so policies
 // matter only if a certificate requires an explicit policy.
 import type { X509Certificate } from 'node:crypto'
-import { hexOf, limitOf, partAt, partsOf } from '../../../base/net/der.ts'
+import { hexOf, limitOf, partAt, partsOf } from '../der.ts'
 import { extensionIds, extensionOf, fieldsOf, isSelfIssued } from './x509.ts'
 
 /** How many further authorities may follow before a limit takes effect. */

@@ -1,7 +1,7 @@
 // Reads the fields and extensions of certificates (RFC 5280, 4), and checks signatures in their format.
 import { verify, type X509Certificate } from 'node:crypto'
-import { memoize } from '../../../base/memoize.ts'
-import { type Element, hexOf, partAt, partsOf, readElement, tags } from '../../../base/net/der.ts'
+import { memoize } from '../../memoize.ts'
+import { type Element, hexOf, partAt, partsOf, readElement, tags } from '../der.ts'
 
 export interface Extension {
   readonly isCritical: boolean
@@ -34,6 +34,7 @@ export const fieldsOf = memoize((certificate: X509Certificate) => {
   // Version 1 certificates have no version field.
   const start = partAt(body, 0).tag === tags.integer ? 0 : 1
   return {
+    isVersion1: start === 0,
     serial: partAt(body, start),
     algorithm: hexOf(partAt(body, start + 1, 0)),
     issuer: partAt(body, start + 2),

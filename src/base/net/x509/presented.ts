@@ -1,7 +1,7 @@
 import type { X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
-import { memoize } from '../../base/memoize.ts'
-import { certificateOfDer } from '../../base/net/certificate.ts'
+import { memoize } from '../../memoize.ts'
+import { certificateOfDer } from '../certificate.ts'
 
 /**
  * Bounds the signatures that a client can make a worker check. Typical chains have one to three certificates.

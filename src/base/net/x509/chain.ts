@@ -1,8 +1,8 @@
 // Verifies a client's certificates (RFC 5280, 6). The handshake cannot do that: the authorities depend on the
 // route, and can change while a connection is open.
 import type { X509Certificate } from 'node:crypto'
-import { isIssuedBy } from '../../../base/net/certificate.ts'
-import { limitOf, partsOf, tags } from '../../../base/net/der.ts'
+import { isIssuedBy } from '../certificate.ts'
+import { limitOf, partsOf, tags } from '../der.ts'
 import { meetsConstraints } from './name-constraints.ts'
 import { meetsPolicies } from './policies.ts'
 import { extensionIds, extensionOf, fieldsOf, hasStrongSignature, isSelfIssued, isValidAt } from './x509.ts'
@@ -16,10 +16,15 @@ export interface Trust {
 /** A client's certificate, its issuer, and the issuers above that. */
 export type Chain = readonly [X509Certificate, X509Certificate, ...X509Certificate[]]
 
+/** No chain leads from the client's certificate to a trusted authority. */
+export class UnknownAuthority extends Error {
+  override readonly name = 'UnknownAuthority'
+}
+
 /**
  * Returns a valid chain from the client's certificate to one of the authorities.
  * @param others  the intermediate certificates that the client has sent
- * @throws {Error} with the reason why the certificate is not accepted
+ * @throws {UnknownAuthority} or an `Error` with another reason why the certificate is not accepted
  */
 export function verifyChain(
   leaf: X509Certificate,
@@ -28,14 +33,19 @@ export function verifyChain(
   nowMs: number,
 ): Chain {
   if (!isValidAt(leaf, nowMs)) throw new Error(`it is valid from ${leaf.validFrom} to ${leaf.validTo}`)
-  const candidates = [...trust.authorities, ...others].filter((one) => one.ca && isValidAt(one, nowMs))
+  // As in OpenSSL, a configured root may have version 1, which has no CA flag, or be the client's own.
+  const authorities = trust.authorities.filter(
+    (one) => one.ca || fieldsOf(one).isVersion1 || one.raw.equals(leaf.raw),
+  )
+  const candidates = [...authorities, ...others.filter(({ ca }) => ca)].filter((one) => isValidAt(one, nowMs))
   let firstError: string | undefined
   for (const chain of chainsOf(leaf, candidates, trust)) {
     const error = validateChain(chain)
     if (!error) return chain
     firstError ??= error
   }
-  throw new Error(firstError ?? 'its chain does not lead to a valid root in ca_certificates')
+  if (firstError) throw new Error(firstError)
+  throw new UnknownAuthority('its chain does not lead to a valid root in ca_certificates')
 }
 
 /**

@@ -2,7 +2,7 @@
 // 4.2.1.10).
 import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
-import { type Element, hexOf, partAt, partsOf, readElement } from '../../../base/net/der.ts'
+import { type Element, hexOf, partAt, partsOf, readElement } from '../der.ts'
 import { extensionOf, fieldsOf, nameTags, textTags } from './x509.ts'
 
 /** A GeneralName. */
