@@ -14,7 +14,8 @@ const root = compiled ? dirname(dirname(dirname(file))) : dirname(dirname(file))
 const pjson = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
 requireNode(pjson.engines.node)
-if (process.argv[2] === 'start' && process.argv.includes('--foreground'))
+const isReplay = process.argv[2] === 'config' && process.argv[3] === 'replay'
+if (isReplay || (process.argv[2] === 'start' && process.argv.includes('--foreground')))
   (await import('./node/host/heap-flags.ts')).restartWithHeapFlags()
 handleEarlySignals()
 enableCompileCache()
@@ -117,7 +118,8 @@ async function loadCommands(): Promise<Config> {
         'force-leave, keygen, rotate-key.',
     },
     config: {
-      description: 'Manage declarative configuration: apply, validate, export, diff, import, import-kong.',
+      description:
+        'Manage declarative configuration: apply, validate, replay, export, diff, import, import-kong.',
     },
     hybrid: { description: 'Set up control planes and data planes: gen-cert.' },
     keyring: { description: 'Manage the keys that encrypt secrets: generate, list, activate.' },

@@ -106,6 +106,9 @@ const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
     },
   ],
   'plugin-servers': [{ programs: ['go'], prints: [/\| The guard admits \| \d+ \| [\d.]+× \|/] }],
+  replay: [
+    { prints: [/\| one changed route \| 2000 \| [\d.]+ \| \d+ \| [1-9]\d+ MB \|/, /own group \| 2000/] },
+  ],
   scrapes: [{ requires: requireMemoryLimits, programs: ['curl'], prints: [/\| later \| 0\.\d \| \d/] }],
   shadow: [{ programs: ['wrk'], prints: [/\| Full load, shadowed \| [1-9]/] }],
   soak: [

@@ -2,7 +2,14 @@ import type { GatewayFiles } from '../../admin/declarative/declarative.ts'
 import type { NamedFile } from '../../admin/declarative/reading/input-files.ts'
 import { systemClock } from '../../base/clock.ts'
 import { systemRandom } from '../../base/random.ts'
+import type { GatewayModel } from '../../model/model.ts'
+import type { LoadedPlugins } from '../../node/host/plugins.ts'
 import type { LoadedConfig } from '../../settings/config.ts'
+
+/** Files, with the model and the plugins that they were read with. */
+export interface ReadGateway extends GatewayFiles, Pick<LoadedPlugins, 'plugins'> {
+  readonly model: GatewayModel
+}
 
 /**
  * Reads files without a node. Imports the model and the plugins, which takes most of the time.
@@ -12,15 +19,15 @@ export async function readGateway(
   files: readonly NamedFile[],
   { config, path }: LoadedConfig,
   fillsAll: boolean,
-): Promise<GatewayFiles> {
+): Promise<ReadGateway> {
   const [file, { GatewayModel }, { loadConfiguredPlugins, pluginTypes }] = await Promise.all([
     import('../../admin/declarative/declarative.ts'),
     import('../../model/model.ts'),
     import('../../node/host/plugins.ts'),
   ])
-  const types = pluginTypes(await loadConfiguredPlugins(config, path))
+  const plugins = await loadConfiguredPlugins(config, path)
   // The files that plugins read are on the machines of the nodes.
-  const plugins = types.map(({ checkFiles: _, ...type }) => type)
-  const model = new GatewayModel({ plugins, clock: systemClock, random: systemRandom })
-  return file.readGateway(files, { model, environment: process.env, fillsAll })
+  const types = pluginTypes(plugins).map(({ checkFiles: _, ...type }) => type)
+  const model = new GatewayModel({ plugins: types, clock: systemClock, random: systemRandom })
+  return { ...(await file.readGateway(files, { model, environment: process.env, fillsAll })), model, plugins }
 }

@@ -1,5 +1,5 @@
-// The V8 heap flags for a node's process. A worker's heap sizes are set when it is created, but the main
-// thread's are fixed before any JavaScript runs.
+// The V8 heap flags for the process of a node or a replay. A worker's heap sizes are set when it is created,
+// but the main thread's are fixed before any JavaScript runs.
 import { constants, existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { memoryLimit } from '../../base/os/container-memory.ts'
 import { semiSpaceMb } from '../../settings/memory-plan.ts'

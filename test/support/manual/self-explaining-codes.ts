@@ -12,7 +12,8 @@ const bySubject: Readonly<Record<string, string>> = {
     name-refused would-overwrite nothing-to-test`,
   Commands: `not-running not-serving kong-command-refused no-answer question-invalid
     admin-failed cannot-watch control-refused control-unknown node-unknown users-off
-    node-ambiguous user-exists user-unknown key-id-invalid rpc-busy audit-timeout request-unknown stream-ended`,
+    node-ambiguous user-exists user-unknown key-id-invalid rpc-busy audit-timeout request-unknown stream-ended
+    log-unreadable nothing-judged`,
   'Files that describe a gateway': `file-invalid file-missing file-not-written files-refused not-supported
     not-in-file host-suspicious path-literal not-filled value-doubtful outside-tags
     ttl-removed budget-loosened rows-left-out`,

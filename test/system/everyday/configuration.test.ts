@@ -1,10 +1,11 @@
 // The commands that change the gateway and show its history, on a running cluster.
-import { writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { parse } from 'yaml'
 import { localUser } from '../../../src/node/control/local-user.ts'
 import { asWriter, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
+import { until } from '../../support/wait.ts'
 
 describe('commands for the configuration of a cluster', () => {
   let cluster: SharedCluster
@@ -29,6 +30,46 @@ describe('commands for the configuration of a cluster', () => {
     expect(validated.stdout).to.include('1 service')
     expect(await cluster.troop('config', 'diff', file, '--tags', 'planned')).to.include('+ route planned')
     expect((await cluster.two.call('/planned')).status).to.equal(404)
+  })
+
+  it('replays the log of a node against the same and a changed file', async () => {
+    const [log, file] = ['replayed.log', 'replayed.json'].map((name) => join(cluster.line.dir, name)) as [
+      string,
+      string,
+    ]
+    const write = (route: object) => {
+      const plugins = [{ name: 'file-log', config: { path: log } }]
+      const routes = [{ name: 'replayed', paths: ['/replayed'], plugins, ...route }]
+      const services = [{ name: 'replayed', url: cluster.upstream.url, routes }]
+      return writeFile(file, JSON.stringify({ _format_version: '3.0', services }))
+    }
+    await write({})
+    await cluster.troop('config', 'apply', file)
+    expect((await cluster.two.call('/replayed/7?apikey=sesame')).status).to.equal(200)
+    await until(async () => (await readFile(log, 'utf8').catch(() => '')).endsWith('\n'))
+    expect(await cluster.troop('config', 'replay', log, file)).to.include(
+      '1 request: 0 different, 1 with the same route and outcome, 0 not judged.',
+    )
+    await write({ plugins: [{ name: 'key-auth' }] })
+    const changed = await cluster.line.run(
+      ['config', 'replay', '-', file, '--json'],
+      await readFile(log, 'utf8'),
+    )
+    expect(changed.code).to.equal(2)
+    expect(JSON.parse(changed.stdout).differences).to.deep.equal([
+      {
+        kind: 'outcome',
+        route: 'replayed',
+        before: 'served',
+        after: '401 by key-auth',
+        count: 1,
+        method: 'GET',
+        path: '/replayed/7',
+        line: 1,
+      },
+    ])
+    await cluster.write('DELETE', '/routes/replayed')
+    await cluster.write('DELETE', '/services/replayed')
   })
 
   it('applies a file on every node, exports it, lists the change and undoes it', async () => {

@@ -29,6 +29,7 @@ const onFirstUse = [
   'src/plugins/shipped/acme/certificate-renewer.ts',
   'src/plugins/shipped/acme/issuer.ts',
   'src/cli/dev/dev.ts',
+  'src/cli/replay/',
   'src/testing/',
 ]
 

@@ -1,0 +1,160 @@
+// Relates the routes of a log to those of the files, and finds the records whose route cannot be told,
+// because they show the request after plugins have changed it.
+import { normalizePath } from '../../base/http/request-path.ts'
+import { type JsonObject, type Row, stringsIn } from '../../base/json.ts'
+import { normalizeHostName } from '../../base/net/host-name.ts'
+import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
+import { parseTarget, type Target } from '../../proxy/http/url.ts'
+import { type Candidate, candidatesOf } from '../../proxy/routing/router/candidate.ts'
+import { unmetAttributes } from '../../proxy/routing/router/conditions.ts'
+import { headerKey } from '../../proxy/routing/router/header-condition.ts'
+import { hostAttributes, type RequestAttributes } from '../../proxy/routing/router/request-attributes.ts'
+import type { Attribute, Route } from '../../proxy/routing/router/route.ts'
+import type { LoggedRequest } from './logged-request.ts'
+import { isShipped } from './offline-resolver.ts'
+
+/**
+ * Bounds the cache of logged routes by the length of its keys, to about 8,000 routes. A full cache evicts
+ * nothing, since evicted entries would pile up in V8's old generation.
+ */
+const cachedLengthMax = 2 ** 20
+
+const editable: readonly Attribute[] = ['headers', 'methods', 'expression']
+
+interface LoggedRoute {
+  readonly candidates: readonly Candidate[]
+  /** The routes of the files that count as this route. */
+  readonly counterparts: readonly Row[]
+}
+
+export class LoggedRoutes {
+  readonly #byName: ReadonlyMap<unknown, Row[]>
+  readonly #byId: ReadonlyMap<unknown, Row[]>
+  readonly #byConditions: ReadonlyMap<string, Row[]>
+  /** By the name of a header or a parameter, or `:method`: the routes of the files that compare it. */
+  readonly #comparing = new Map<string, Candidate[]>()
+  /** The plugin rows that can edit a request, by the id of their route or service; null for the others. */
+  readonly #editors: ReadonlyMap<unknown, Row[]>
+  readonly #editedNames = new Map<Row, string[]>()
+  readonly #cache = new Map<string, LoggedRoute>()
+  #cachedLength = 0
+
+  constructor(routes: readonly Row[], pluginRows: readonly Row[], plugins: readonly ShippedPlugin[]) {
+    this.#byName = Map.groupBy(routes, ({ name }) => name ?? null)
+    this.#byId = Map.groupBy(routes, ({ id }) => id)
+    this.#byConditions = Map.groupBy(routes, conditionsOf)
+    for (const route of routes as readonly Route[])
+      for (const name of comparedNames(route)) {
+        const candidates = this.#comparing.get(name) ?? []
+        this.#comparing.set(name, candidates)
+        candidates.push(...candidatesOf(route))
+      }
+    const shipped = new Set(plugins.filter(isShipped).map(({ name }) => name))
+    const edits = ({ name, config }: Row) =>
+      /^(request-transformer|correlation-id)$/.test(String(name)) ||
+      (config as JsonObject).hide_credentials === true ||
+      !shipped.has(String(name))
+    this.#editors = Map.groupBy(pluginRows.filter(edits), ({ route, service }) => route ?? service ?? null)
+  }
+
+  /**
+   * Returns the routes of the files that count as the logged one: by name, else by id, else by their
+   * conditions. Returns undefined if the client's original request may match differently than the record.
+   */
+  counterpartsOf(logged: LoggedRequest, route: JsonObject): readonly Row[] | undefined {
+    const request = attributesOf(logged)
+    const { candidates, counterparts } = this.#lookUp(route)
+    if (!request || !candidates.some((candidate) => unmetAttributes(candidate, request).length === 0))
+      return undefined
+    const [own] = counterparts
+    const isUnknown = (name: string) => name !== ':method' || !logged.isFromTroop
+    const names = own ? this.#namesEditedOn(own).filter(isUnknown) : []
+    if (request.headers.get('authorization') === 'REDACTED') names.push('authorization')
+    const mayMatch = (rival: Candidate) =>
+      rival.route.id !== own?.id && unmetAttributes(rival, request).every((one) => editable.includes(one))
+    return names.some((name) => this.#comparing.get(name)?.some(mayMatch)) ? undefined : counterparts
+  }
+
+  #lookUp(route: JsonObject): LoggedRoute {
+    const { id, name } = route
+    const conditions = conditionsOf(route)
+    const key = JSON.stringify([id, name]) + conditions
+    let found = this.#cache.get(key)
+    if (found) return found
+    const counterparts =
+      this.#byName.get(name ?? undefined) ?? this.#byId.get(id) ?? this.#byConditions.get(conditions) ?? []
+    found = { candidates: loggedCandidates(route), counterparts }
+    this.#cachedLength += key.length
+    if (this.#cachedLength <= cachedLengthMax) this.#cache.set(key, found)
+    return found
+  }
+
+  /** The log does not show the old plugins, so those of the files stand in for them. */
+  #namesEditedOn(route: Row): string[] {
+    let names = this.#editedNames.get(route)
+    if (names) return names
+    const rows = [route.id, route.service, null].flatMap((scope) => this.#editors.get(scope) ?? [])
+    const configs = rows.map(({ config }) => config as JsonObject)
+    names = [...this.#comparing.keys()].filter((name) =>
+      configs.some((config) => (name === ':method' ? config.http_method : mentions(config, name))),
+    )
+    this.#editedNames.set(route, names)
+    return names
+  }
+}
+
+/** True if a plugin's configuration has the name of a header or a parameter as a word, also in code. */
+export function mentions(config: JsonObject, name: string): boolean {
+  return stringsIn(config).some((text) =>
+    headerKey(text)
+      .split(/[^\w-]+/)
+      .includes(headerKey(name)),
+  )
+}
+
+function comparedNames({ headers, methods, expression }: Route): Set<string> {
+  const fields = [...(expression ?? '').matchAll(/http\.(?:headers|queries)\.(\w+)/g)].map(([, name]) => name)
+  const names = [...Object.keys(headers ?? {}), ...(fields as string[])].map(headerKey)
+  return new Set(methods?.length || expression?.includes('http.method') ? [...names, ':method'] : names)
+}
+
+function conditionsOf({ protocols, methods, hosts, paths, headers, snis, expression }: JsonObject): string {
+  const lists = [protocols, methods, hosts, paths, headers, snis].map((value) =>
+    typeof value === 'object' && value !== null && Object.keys(value).length > 0 ? value : null,
+  )
+  return JSON.stringify([lists, expression])
+}
+
+/** Returns no candidate for a route whose fields have other types than in Kong 3. */
+function loggedCandidates(route: JsonObject): Candidate[] {
+  const { protocols, methods, hosts, paths, headers, snis, expression } = route
+  const isList = (list: unknown) =>
+    list == null || (Array.isArray(list) && list.every((one) => typeof one === 'string'))
+  if (![protocols, methods, hosts, paths, snis].every(isList) || typeof (expression ?? '') !== 'string')
+    return []
+  try {
+    return candidatesOf({ id: '', protocols, methods, hosts, paths, headers, snis, expression } as Route)
+  } catch {
+    return []
+  }
+}
+
+function attributesOf({ incoming }: LoggedRequest): RequestAttributes | undefined {
+  const { method, headers, localPort, encrypted, connection } = incoming
+  const target = parseTarget(incoming.target) as Target
+  const path = normalizePath(target.path)
+  if (path === undefined) return undefined
+  const { hostName, port } = hostAttributes(headers.get('host'), localPort)
+  return {
+    method,
+    hostName,
+    port,
+    publicPort: localPort,
+    path,
+    headers,
+    serverName: encrypted ? normalizeHostName((connection as { servername: string }).servername) : undefined,
+    query: target.query,
+    peer: incoming,
+    clientAddress: ({ remoteAddress }) => remoteAddress,
+  }
+}

@@ -1,0 +1,181 @@
+// `troop config replay` with Kong's records, and with logs as people save them.
+import { existsSync } from 'node:fs'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
+import { expect } from 'chai'
+import { describeError } from '../../../src/base/errors.ts'
+import type { ReadGateway } from '../../../src/cli/config/read-gateway.ts'
+import { lineLengthMax } from '../../../src/cli/replay/log-lines.ts'
+import { kongRecord } from '../../support/cli/kong-record.ts'
+import { readConfiguration, replayed } from '../../support/cli/replayed-log.ts'
+
+describe('troop config replay', () => {
+  const line = JSON.stringify(kongRecord())
+  const ann = { authenticated_entity: { id: 'key' }, consumer: { username: 'ann' } }
+  const keyAuth = { name: 'key-auth', config: { hide_credentials: true } }
+  let dir: string
+  let plain: ReadGateway
+
+  before(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'troop-replay-'))
+    plain = await filesWith({})
+  })
+  after(() => rm(dir, { recursive: true }))
+
+  function filesWith(route: object, rest: object = {}, settings?: string): Promise<ReadGateway> {
+    const routes = [{ name: 'orders', paths: ['/orders'], ...route }]
+    return readConfiguration(
+      dir,
+      { services: [{ name: 'orders', host: 'orders.test', routes }], ...rest },
+      settings,
+    )
+  }
+
+  async function verdictOf(record: object, files = plain): Promise<string> {
+    const { report } = await replayed(dir, JSON.stringify(record), files)
+    const [difference] = report.differences
+    if (difference) return `${difference.kind}: ${difference.before} -> ${difference.after}`
+    return report.not_judged_reasons[0]?.reason ?? (report.same === 1 ? 'same' : 'unreadable')
+  }
+
+  it('reads batches, prefixes, byte order marks, CRLF, UTF-16 and gzip', async () => {
+    const text = `\uFEFF${line}\r\n\r\n[${line},${line}]\r\nkong-1  | ${line}`
+    const utf16 = Buffer.from(text, 'utf16le')
+    for (const log of [text, utf16, Buffer.from(utf16).swap16(), gzipSync(text), gzipSync(utf16)])
+      expect((await replayed(dir, log, plain)).report).to.include({
+        records: 4,
+        same: 4,
+        unreadable_lines: 0,
+      })
+  })
+
+  it('counts foreign, endless and truncated lines without quoting them, and reads on', async () => {
+    const log = ['{"apikey":"sesame"}', 'x'.repeat(lineLengthMax + 1), line, line.slice(0, 300)].join('\n')
+    const { report, text } = await replayed(dir, log, plain)
+    expect(report).to.include({ same: 1, unreadable_lines: 3 })
+    expect(text).to.include('2  not a complete log record (replayed.log:1)').and.not.to.include('sesame')
+    expect(text).to.include('1  longer than 8 MiB (replayed.log:2)')
+  })
+
+  it('reads a truncated gzip file to its end, and rejects a damaged one', async () => {
+    const stored = gzipSync(`${line}\n`.repeat(100), { level: 0 })
+    const { report } = await replayed(dir, stored.subarray(0, -100), plain)
+    expect(report).to.include({ same: 99, unreadable_lines: 1 })
+    const error = await replayed(dir, stored.fill(0, 500, 510), plain).catch(describeError)
+    expect(error).to.equal('cannot read replayed.log: incorrect data check')
+  })
+
+  it('fails if it can judge nothing', async () => {
+    const nginx = '192.0.2.1 - - [01/Jan/2026:00:00:00 +0000] "GET /orders HTTP/1.1" 200 2'
+    for (const log of ['', nginx, JSON.stringify(kongRecord({ ownStatus: 429 }))]) {
+      const { error, text } = await replayed(dir, log, plain)
+      expect(error?.code).to.equal('nothing-judged')
+      expect(text).not.to.include('same route')
+    }
+  })
+
+  it('survives any type in any field of a record', async () => {
+    const record: Record<string, unknown> = { ...kongRecord(), ...ann }
+    const values: unknown[] = [null, 7, 'x', [], [7], { toString: 1 }, { a: [7] }]
+    const added = ['headers', 'hosts', 'methods', 'snis', 'expression', 'custom_id']
+    const records = Object.entries(record).flatMap(([name, part]) =>
+      values.flatMap((value) => [
+        { ...record, [name]: value },
+        ...(typeof part === 'object' ? [...Object.keys(part as object), ...added] : []).map((field) => ({
+          ...record,
+          [name]: { ...(part as object), [field]: value },
+        })),
+      ]),
+    )
+    records.push(kongRecord({ headers: { a: [{ toString: 1 }] } }), kongRecord({ headers: { 'a b': '\n' } }))
+    const { report } = await replayed(dir, records.map((one) => JSON.stringify(one)).join('\n'), plain)
+    expect(report.records + report.unreadable_lines).to.equal(records.length)
+  })
+
+  it('keeps 1,000 groups, escapes their text, and prints no query', async () => {
+    const lines = Array.from({ length: 1003 }, (_, i) => {
+      const record = kongRecord({ uri: '/gone/\u001b[2J\u202e;sesame?apikey=sesame' })
+      return JSON.stringify({ ...record, route: { id: `${i}`, name: `\u009b${i}`, paths: ['/gone'] } })
+    })
+    const { report, text } = await replayed(dir, lines.join('\n'), plain)
+    expect(report).to.include({ different: 1003, omitted: 3 })
+    expect(text).to.include('route \\u009b0 -> no route, as for GET /gone/\\u001b[2J\\u202e (replayed.log:1)')
+    expect(text + JSON.stringify(report)).not.to.match(/sesame|safe|[\u009b\u202e]/)
+  })
+
+  it('matches routes by name, then by id, then by their conditions', async () => {
+    const record = kongRecord()
+    for (const route of [
+      { hosts: ['api.test'] },
+      { name: 'new', id: record.route.id, hosts: ['api.test'] },
+      { name: null },
+    ])
+      expect(await verdictOf(record, await filesWith(route))).to.equal('same')
+    const other = await filesWith({ name: 'new', hosts: ['api.test'] })
+    expect(await verdictOf(record, other)).to.equal('route: orders -> new')
+  })
+
+  it('treats an authenticated request as that of its consumer, and finds a lost 401 or consumer', async () => {
+    const guarded = await filesWith({ plugins: [keyAuth] }, { consumers: [{ username: 'ann' }] })
+    const inQuery = { ...kongRecord({ uri: '/orders/7?b=1&apikey=k&a=2' }), upstream_uri: '/7?a=2&b=1' }
+    expect(await verdictOf({ ...inQuery, ...ann }, guarded)).to.equal('same')
+    expect(await verdictOf(kongRecord({ ownStatus: 401 }), guarded)).to.equal('same')
+    expect(await verdictOf(kongRecord({ ownStatus: 401 }))).to.equal('outcome: 401 -> served')
+    const gone = { ...ann, consumer: { username: 'bob' } }
+    expect(await verdictOf({ ...inQuery, ...gone }, guarded)).to.equal('outcome: served -> 401 by key-auth')
+    expect(await verdictOf({ ...kongRecord(), ...gone }, guarded)).to.include(
+      'a consumer that the files lack',
+    )
+  })
+
+  it('takes the protocol and the port from the record', async () => {
+    const files = await filesWith({ protocols: ['https'], hosts: ['api.test:8000'] })
+    const headers = { 'x-forwarded-proto': 'https' }
+    expect(await verdictOf(kongRecord({ headers }), files)).to.equal('same')
+    expect(await verdictOf(kongRecord({ headers, ownStatus: 426 }), files)).to.equal('same')
+    expect(await verdictOf(kongRecord(), files)).to.equal('outcome: served -> 426')
+  })
+
+  it('does not judge what the log leaves open', async () => {
+    const { route, service, ...unrouted } = kongRecord({ ownStatus: 400 })
+    const changed = { ...kongRecord({ method: 'POST' }), route: { ...route, methods: ['GET'] } }
+    expect(await verdictOf(unrouted)).to.equal('the request was rejected before routing')
+    expect(await verdictOf({ ...kongRecord(), route: undefined })).to.equal(
+      'the record does not have its route',
+    )
+    expect(await verdictOf(changed)).to.equal('the log shows the request after a plugin changed it')
+    expect(await verdictOf(kongRecord({ ownStatus: 503 }))).to.equal('the request failed before it was sent')
+    const withPlugin = async (plugin: object, record = kongRecord()) =>
+      verdictOf(record, await filesWith({ plugins: [plugin] }))
+    const redacted = kongRecord({ headers: { authorization: 'REDACTED' } })
+    expect(await withPlugin({ name: 'jwt' }, redacted)).to.equal('jwt needs a credential that the log lacks')
+    expect(await withPlugin({ name: 'session' })).to.equal('session is not run')
+    const post = kongRecord({
+      method: 'POST',
+      headers: { 'content-type': 'application/json', 'content-length': '9' },
+    })
+    expect(await withPlugin({ name: 'key-auth', config: { key_in_body: true } }, post)).to.equal(
+      'key-auth needs the body',
+    )
+    const add = { headers: ['a:{vault://env/replay-unset}'] }
+    expect(await withPlugin({ name: 'request-transformer', config: { add } })).to.include('vault')
+  })
+
+  it('never opens a custom plugin, and still compares the route', async () => {
+    const opened = join(dir, 'opened')
+    await writeFile(
+      join(dir, 'own.mjs'),
+      `import { writeFileSync } from 'node:fs'
+      import { definePlugin } from 'troop'
+      const open = () => writeFileSync(${JSON.stringify(opened)}, '')
+      export default definePlugin({ name: 'own', priority: 1, foresees: true, open })`,
+    )
+    const withOwn = (route: object) =>
+      filesWith(route, { plugins: [{ name: 'own' }] }, 'custom_plugins: [./own.mjs]')
+    expect(await verdictOf(kongRecord(), await withOwn({}))).to.equal('own is not run')
+    expect(await verdictOf(kongRecord(), await withOwn({ paths: ['/b'] }))).to.equal('route: orders -> null')
+    expect(existsSync(opened)).to.equal(false)
+  })
+})
