@@ -1,8 +1,12 @@
 // Checks the client certificate of every HTTPS connection, as nginx does with `ssl_verify_client`. The check
 // comes before routing, so no route, plugin or write can remove it.
+
 import { X509Certificate } from 'node:crypto'
+import type { Socket } from 'node:net'
 import type { Clock } from '../base/clock.ts'
 import { describeError } from '../base/errors.ts'
+import { LogThrottle } from '../base/logs/log-throttle.ts'
+import type { Logger } from '../base/logs/logger.ts'
 import { memoize } from '../base/memoize.ts'
 import { type Trust, UnknownAuthority, verifyChain } from '../base/net/x509/chain.ts'
 import { presentedOn } from '../base/net/x509/presented.ts'
@@ -30,11 +34,20 @@ export class ClientVerification {
   readonly options: ClientVerificationOptions
   readonly #trust: Trust
   readonly #clock: Clock
-  readonly #verdictOf = memoize((connection: object) => this.#judge(presentedOn(connection)))
+  readonly #logger: Logger
+  readonly #logThrottle: LogThrottle
+  readonly #verdictOf = memoize((connection: object) => {
+    const presented = presentedOn(connection)
+    const verdict = this.#judge(presented)
+    if (verdict.refusal && presented[0]) this.#logRejection(connection, presented[0], verdict.clientVerify)
+    return verdict
+  })
 
-  constructor(options: ClientVerificationOptions, clock: Clock) {
+  constructor(options: ClientVerificationOptions, clock: Clock, logger: Logger) {
     this.options = options
     this.#clock = clock
+    this.#logger = logger
+    this.#logThrottle = new LogThrottle(clock)
     const authorities = options.authorities.map((pem) => new X509Certificate(pem))
     this.#trust = { authorities, allowsPartial: false }
   }
@@ -47,6 +60,18 @@ export class ClientVerification {
 
   rejects(connection: object): boolean {
     return this.#verdictOf(connection).refusal !== undefined
+  }
+
+  /** Only the log gets the reason, since it reveals details of the configuration. */
+  #logRejection(
+    { remoteAddress: peer }: Partial<Socket>,
+    { subject }: X509Certificate,
+    reason: string,
+  ): void {
+    const message = 'a client certificate was not accepted'
+    this.#logThrottle.log(message, (keptBack) =>
+      this.#logger.warn(message, { subject, reason, peer, keptBack }),
+    )
   }
 
   #judge(presented: readonly X509Certificate[]): Verdict {

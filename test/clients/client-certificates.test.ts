@@ -118,6 +118,7 @@ describe('clients of a node that verifies certificates', () => {
           ports.map((port) => fetchAs(port, clients.alice, '/names')),
         )
         expect(found).to.deep.equal(expected)
+        await node.logged(/"reason":"FAILED:.*a client certificate was not accepted/)
       } finally {
         await nginx.stop()
       }

@@ -94,6 +94,12 @@ describe('Penlight', () => {
       expect(String(await linesOf(gateway))).to.include('only installed plugins can read files')
     })
 
+  it('gives string lambdas, which a snippet can pass to a shared list, no access to plugins', async () => {
+    const lambda = '"|x| math.abs(x) .. type(io) .. type(kong) .. type(load) .. type(require)"'
+    const gateway = await respondWith(`require("pl.List")({ -1 }):map(${lambda})[1]`, 'type(io.open)')
+    expect(await linesOf(gateway)).to.deep.equal(['1nilnilnilnil', 'function'])
+  })
+
   it("has a check that reports the plugin's uses of functions that cannot work", async () => {
     const code = `local utils = require "pl.utils"
       function Plugin:access()

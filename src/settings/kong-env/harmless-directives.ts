@@ -3,6 +3,7 @@
 // `allow`, `return`, request limits, and the directives that set or hide headers are not listed
 // here.
 import { difference, each, fatalVariable, oneOf, unneeded, type VariableRow } from './row.ts'
+import { ifVerifying } from './tls-rows.ts'
 
 const off = oneOf('off')
 
@@ -28,7 +29,7 @@ export const harmlessDirectives: Record<string, VariableRow> = {
   ),
   ...each(
     `GEO SPLIT_CLIENTS LIMIT_REQ_ZONE LIMIT_CONN_ZONE LIMIT_REQ_STATUS LIMIT_CONN_STATUS LIMIT_REQ_DRY_RUN LIMIT_CONN_DRY_RUN
-     SATISFY AUTH_DELAY SSL_VERIFY_DEPTH SSL_CLIENT_CERTIFICATE SSL_TRUSTED_CERTIFICATE LIMIT_RATE_AFTER
+     SATISFY AUTH_DELAY LIMIT_RATE_AFTER
      MIRROR_REQUEST_BODY SUB_FILTER_ONCE SUB_FILTER_TYPES SUB_FILTER_LAST_MODIFIED GUNZIP_BUFFERS`,
     unneeded('it only supports another nginx directive'),
   ),
@@ -82,6 +83,12 @@ export const harmlessDirectives: Record<string, VariableRow> = {
     'add the value to KONG_TRUSTED_IPS, and remove the variable',
   ),
   SET: difference('Troop reads this directive only from its own variable, or from an included file'),
+  ...each('SSL_VERIFY_DEPTH SSL_CLIENT_CERTIFICATE SSL_TRUSTED_CERTIFICATE', {
+    ...ifVerifying(
+      fatalVariable('has a directive for client certificates in its value', 'give that its own variable'),
+    ),
+    help: 'Rejected inside another variable if `ssl_verify_client` is set.',
+  }),
   GUNZIP: difference('Troop does not decompress responses for clients', off),
   ...each(
     'PROXY_PASS_REQUEST_HEADERS PROXY_PASS_REQUEST_BODY',

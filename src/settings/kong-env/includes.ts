@@ -14,6 +14,9 @@ const includeVariable =
 /** Further statements of these directives follow in the same variable, as they would in Kong. */
 const repeatable = ['lua_shared_dict', 'set', 'map', 'geo', 'log_format', 'env']
 
+/** Without `ssl_verify_client`, the values of these directives are not validated. */
+const singleValued = /^ssl_(client_certificate|trusted_certificate|verify_depth)$/
+
 interface Directive extends Omit<Statement, 'line'> {
   readonly origin: string
 }
@@ -66,6 +69,7 @@ function variableOf(
   const text = tokens.length === 1 ? unquote(tokens[0] as string) : tokens.join(' ')
   // An empty variable would count as unset, and so drop a directive such as `internal`.
   if (text.trim() === '') throw new IncludeUnusable('has a directive without a value', origin)
+  if (singleValued.test(name) && tokens.length > 1) throw new IncludeUnusable('lacks a semicolon', origin)
   if (!earlier?.text.trim()) return { variable, text, origin }
   if (repeatable.includes(name)) return { ...earlier, text: `${earlier.text}; ${name} ${text}` }
   return { ...earlier, repeatedAt: earlier.repeatedAt ?? origin }

@@ -183,8 +183,12 @@ function contextOf(
     .toLowerCase()
   const role = settings.role.choices.find((choice) => choice === named) ?? settings.role.default
   const specifiesServer = database === undefined ? serverVariables.some(variableValue) : database !== 'off'
+  const verification =
+    own.findLast(({ name }) => name === 'ssl_verify_client')?.raw ??
+    variableValue('NGINX_PROXY_SSL_VERIFY_CLIENT')
   return {
     variableValue,
+    verifiesClients: !/^\s*(off|false|)\s*$/i.test(String(verification ?? '')),
     exists,
     isSetInTroop: (name) => ownNames.has(name),
     usesPostgres: specifiesServer && role !== 'data_plane',
@@ -212,7 +216,7 @@ function outcomeOf(one: KnownVariable, context: TranslationContext): VariableEff
   const outcome = row.translate(text, context)
   if (effect && !outcome.unused) return effect
   // The repetition may have a value that the row would refuse.
-  if (repeatedAt && !outcome.refusal && !outcome.unused)
+  if (repeatedAt && row.kind !== 'difference' && !outcome.refusal && !outcome.unused)
     return { refusal: { reason: `is set again in ${repeatedAt}`, remedy: 'keep one of them' } }
   // In a directive, `${host}` is an nginx variable, and resolving it as a placeholder would not help.
   if (name.startsWith('NGINX_') && row.kind === 'guard' && outcome.refusal) return outcome

@@ -1,12 +1,11 @@
 // Translates the directives that Kong injects into nginx. For example, `KONG_NGINX_PROXY_DENY` is `deny` in
 // the proxy's server block.
-import { formatLuaVariables } from '../lua-variables.ts'
 import { type SettingName, settings } from '../settings.ts'
 import { sharedDictForm } from '../shared-dicts.ts'
 import { differingDirectives, differingStreamDirectives, differingWorkerDirectives } from './differences.ts'
 import { gzipDirectives } from './gzip-rows.ts'
 import { harmlessDirectives } from './harmless-directives.ts'
-import { parseValue, unquote } from './nginx-syntax.ts'
+import { readConstants } from './nginx-constants.ts'
 import { retryDirectives } from './retry-rows.ts'
 import {
   bytesOf,
@@ -38,7 +37,7 @@ export const tuning = unneeded('it tunes nginx, which Troop does not use')
 /** Kong's default is 8k. Troop's plugins can read 8 MiB anyway, so a smaller buffer changes nothing. */
 export const bodyBuffer = translated(['proxy.held_body_max'], 'It only raises the limit.', (text) => {
   const bytes = bytesOf(text.replace(/\s*;.*/s, ''))
-  if (!Number.isSafeInteger(bytes)) return { warning: 'is ignored: it must be a size, such as 16m' }
+  if (!Number.isSafeInteger(bytes)) return { unused: 'it must be a size, such as 16m' }
   return bytes > settings['proxy.held_body_max'].default
     ? { texts: { 'proxy.held_body_max': String(bytes) } }
     : {}
@@ -73,7 +72,12 @@ export const proxyDirectives: Record<string, VariableRow> = {
     help: 'It is read in the same way as the variable of the same name.',
   },
   LUA_SHARED_DICT: withEmbeddedDirectives(translated(['lua.shared_dicts'], '', sharedDicts)),
-  SET: withEmbeddedDirectives(translated(['lua.variables'], 'Only constants.', constants), 'set'),
+  SET: withEmbeddedDirectives(
+    translated(['lua.variables'], 'Only constants.', (_, { variableValue }) =>
+      readConstants(proxyBlocks.flatMap((block) => variableValue(`NGINX_${block}_SET`) ?? [])),
+    ),
+    'set',
+  ),
   PROXY_SSL_VERIFY: flag('proxy.upstream_verify', 'Unlike in Kong, the default is `on`.'),
   PROXY_SSL_TRUSTED_CERTIFICATE: setting('proxy.upstream_certificate_authority'),
 }
@@ -212,36 +216,6 @@ function headerRule(plugin: string): VariableRow {
     'Troop cannot run this nginx directive, and its header may protect something',
     `set or remove the header with a global ${plugin} plugin, and remove the variable`,
   )
-}
-
-/** nginx lets `set` change these built-in variables. */
-const builtInVariable = /^(args|limit_rate|(arg|cookie|http|sent_http|upstream)_.*)$/
-
-/** Reads `set` in all of the proxy's blocks, since each adds its variables to those of the outer ones. */
-function constants(_: string, { variableValue }: TranslationContext): VariableEffect {
-  const texts = proxyBlocks.flatMap((block) => variableValue(`NGINX_${block}_SET`) ?? [])
-  const variables = new Map<string, string>()
-  let warning: string | undefined
-  for (const statements of texts.map((text) => parseValue('set', text))) {
-    if ('reason' in statements) warning = `is ignored: it ${statements.reason}`
-    for (const { name, tokens } of 'reason' in statements ? [] : statements) {
-      if (name !== 'set') continue
-      const [target = '', value = '$'] = tokens.map(unquote)
-      const variable = /^\$(\w+)$/.exec(target)?.[1]?.toLowerCase() ?? ''
-      if (variable === 'session_storage' && value !== 'cookie')
-        warning = 'is partly ignored: sessions stay in cookies'
-      else if (variable && tokens.length === 2 && !value.includes('$') && !builtInVariable.test(variable))
-        variables.set(variable, value)
-      else {
-        warning = 'is partly ignored: only constants are set, and no built-in variables'
-        variables.delete(variable)
-      }
-    }
-  }
-  return {
-    texts: { 'lua.variables': formatLuaVariables(variables) || undefined },
-    ...(warning && { warning }),
-  }
 }
 
 /**

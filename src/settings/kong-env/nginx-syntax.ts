@@ -21,10 +21,13 @@ const tokenPattern =
 /** These blocks contain data. The others contain directives or Lua code, which Troop cannot run. */
 const dataBlocks = ['map', 'geo', 'types']
 
+/** These directives have lists of plain words, each of which Troop validates. */
+const wordLists = ['gzip_proxied', 'proxy_next_upstream']
+
 export function parseStatements(text: string): Statement[] | SyntaxFault {
   const statements: Statement[] = []
   let words: string[] = []
-  let [line, firstLine, end, isInBlock] = [1, 1, 0, false]
+  let [line, firstLine, lastLine, end, isInBlock] = [1, 1, 1, 0, false]
   for (const [token] of text.matchAll(tokenPattern)) {
     end += token.length
     line += token.match(/\r\n?|\n/g)?.length ?? 0
@@ -35,6 +38,11 @@ export function parseStatements(text: string): Statement[] | SyntaxFault {
     if (token === '{' && (isInBlock || !dataBlocks.includes(name)))
       return { line: firstLine, reason: 'has a block that Troop cannot run, and that may restrict access' }
     if (token === '}' && !isInBlock) return { line, reason: 'has an unexpected "}"' }
+    // An ignored directive would otherwise swallow the next one, which may protect something.
+    const hasValue = words.length > (name === 'set' ? 2 : 1) && !wordLists.includes(name)
+    if (!isInBlock && hasValue && line > lastLine && /^[a-z]\w*$/.test(token))
+      return { line: lastLine, reason: 'lacks a semicolon, or needs quotes around the word on the next line' }
+    lastLine = line
     if (token !== ';' || isInBlock) words.push(token)
     isInBlock = token === '{' || (isInBlock && token !== '}')
     if (isInBlock || (token !== ';' && token !== '}')) continue

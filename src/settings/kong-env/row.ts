@@ -37,6 +37,8 @@ export interface TranslationContext {
   readonly role: Role
   /** True if Troop's own file or variables provide a keyring key, or a file of keys. */
   readonly hasKeyring: boolean
+  /** True unless `ssl_verify_client` is off. */
+  readonly verifiesClients: boolean
   /** The directory against which relative log paths are resolved. */
   readonly prefix: string
 }

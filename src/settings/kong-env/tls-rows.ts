@@ -99,12 +99,9 @@ export const clientVerificationDirectives: Record<string, VariableRow> = {
   }),
 }
 
-function ifVerifying(row: VariableRow): VariableRow {
-  const translate: Translate = (text, context) => {
-    const mode = context.variableValue('NGINX_PROXY_SSL_VERIFY_CLIENT') ?? 'off'
-    const mayVerify = mode.toLowerCase() !== 'off' || context.isSetInTroop('ssl_verify_client')
-    return mayVerify ? row.translate(text, context) : { unused: 'ssl_verify_client is off' }
-  }
+export function ifVerifying(row: VariableRow): VariableRow {
+  const translate: Translate = (text, context) =>
+    context.verifiesClients ? row.translate(text, context) : { unused: 'ssl_verify_client is off' }
   return { ...row, translate }
 }
 

@@ -1,9 +1,11 @@
 // `ssl_verify_client` on real sockets. test/clients/client-certificates.test.ts compares it with nginx.
+
 import { X509Certificate } from 'node:crypto'
 import { connect } from 'node:http2'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { ClientVerification, type ClientVerificationOptions } from '../../../src/proxy/client-verification.ts'
 import { clientKinds, modes, outcomeOf } from '../../support/network/client-kinds.ts'
 import { type Issued, OpensslIssuer } from '../../support/network/issuing.ts'
@@ -33,7 +35,7 @@ describe('client certificates for a listener', () => {
 
   async function start(given: Partial<ClientVerificationOptions>, clock = systemClock): Promise<void> {
     const options = { mode: 'on' as const, authorities: clients.authorities, intermediatesMax: 1, ...given }
-    lua = await LuaGateway.start({ clientVerification: new ClientVerification(options, clock) })
+    lua = await LuaGateway.start({ clientVerification: new ClientVerification(options, clock, silentLogger) })
     await lua.add('pre-function', { access: [passOn] })
   }
   const tlsOf = (client?: Issued, servername = 'localhost') => ({

@@ -15,6 +15,9 @@ export function clientKinds(issuing: OpensslIssuer) {
   const middle = issuing.authority('middle', { by: root })
   const oldRoot = issuing.unusual('version 1', '/CN=old root')
   const pinned = issuing.issue('/CN=pinned', { extensions: ['basicConstraints=CA:FALSE'] })
+  const signing = issuing.issue('/CN=signing', { extensions: ['keyUsage=digitalSignature'] })
+  const unflagged = issuing.issue('/CN=unflagged root', { extensions: ['keyUsage=keyCertSign'] })
+  const oldClient = issuing.unusual('version 1', '/CN=old client', root)
   const by = (issuer: Issued, ...extensions: string[]) =>
     issuing.issue('/CN=alice', { by: issuer, extensions })
   const alice = by(root, 'extendedKeyUsage=clientAuth')
@@ -24,6 +27,8 @@ export function clientKinds(issuing: OpensslIssuer) {
     'one intermediate': [by(middle), valid],
     'a root of version 1': [by(oldRoot), valid],
     'listed itself': [pinned, valid],
+    'listed itself, and only for signatures': [signing, valid],
+    'a root without the CA flag': [by(unflagged), valid],
     'two intermediates': [by(issuing.authority('lower', { by: middle })), unknown],
     expired: [issuing.unusual('expired', '/CN=alice', root), invalid],
     'for servers only': [by(root, 'extendedKeyUsage=serverAuth'), invalid],
@@ -34,9 +39,11 @@ export function clientKinds(issuing: OpensslIssuer) {
     'by a namesake of the root': by(issuing.authority('root')),
     'by a client': by(alice),
     'by a listed client': by(pinned),
-    'by a client of version 1': by(issuing.unusual('version 1', '/CN=old client', root)),
+    'by a listed client that only signs': by(signing),
+    'by a listed client of version 1': by(oldClient),
   }
-  return { root, alice, kinds, forged, authorities: [root.cert, oldRoot.cert, pinned.cert] }
+  const authorities = [root, oldRoot, pinned, signing, unflagged, oldClient].map(({ cert }) => cert)
+  return { root, alice, kinds, forged, authorities }
 }
 
 /** @param verify  the value of `ssl_client_verify` that the service has received */

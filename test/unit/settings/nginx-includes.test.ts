@@ -39,6 +39,8 @@ lua_shared_dict a 1m; lua_shared_dict b 2m;
 map $a $b { default 1; "x}" 2; }
 map $a $c { default 1; }
 types { text/html html; }
+proxy_next_upstream error
+  timeout;
 `
   const saved = {
     'as UTF-8': clean,
@@ -67,6 +69,9 @@ types { text/html html; }
     ['gzip on;\ninternal;', /^a.conf:2 .*without a value/],
     ['gzip on;\ndeny all', /^a.conf:2 .*does not end/],
     ['\nset $a "hunter2;\ndeny all;', /^a.conf:2 .*quote that is not closed/],
+    ['\nsendfile on\ndeny all;', /^a.conf:2 .*lacks a semicolon/],
+    ['set $a 1\ndeny all;', /^a.conf:1 .*lacks a semicolon/],
+    ['ssl_client_certificate a.conf ssl_verify_client on;', /^a.conf:1 .*lacks a semicolon/],
     ['gzip on; }', /^a.conf:1 .*has no directive/],
     [Buffer.from('\nset $a hunter2ö;', 'latin1'), /^a.conf:2 .*UTF-8/],
     ['client_max_body_size 1k;\nclient_max_body_size 0;', /^a.conf:1 .*is set again in a.conf:2/],
@@ -110,6 +115,23 @@ types { text/html html; }
     expect(faults[0]).to.include('may restrict access')
   })
 
+  it('are not dropped inside another variable if they restrict client certificates', async () => {
+    const env = { KONG_NGINX_PROXY_SENDFILE: 'on; ssl_verify_depth 0' }
+    expect((await load(env)).faults).to.deep.equal([])
+    const { faults } = await load({ ...env, TROOP_SSL_VERIFY_CLIENT: 'optional_no_ca' })
+    expect(faults[0]).to.include('its own variable')
+  })
+
+  it('do not prevent startup with values that have no effect', async () => {
+    const { faults } = await include('access_log a; access_log b;', 'PROXY', {
+      KONG_NGINX_HTTP_CLIENT_BODY_BUFFER_SIZE: `$\{SIZE}`,
+      KONG_NGINX_PROXY_SET: `$\{VARIABLES}`,
+      KONG_NGINX_PROXY_SSL_CLIENT_CERTIFICATE: 'missing.pem',
+      TROOP_SSL_VERIFY_CLIENT: 'off',
+    })
+    expect(faults).to.deep.equal([])
+  })
+
   it('turn on client verification, with the authorities of the HTTP block', async () => {
     const { config, faults } = await include('ssl_verify_client on; ssl_verify_depth 2;', 'PROXY', {
       KONG_NGINX_HTTP_SSL_CLIENT_CERTIFICATE: 'a.conf',
@@ -124,7 +146,14 @@ types { text/html html; }
   })
 
   it('set only constants, and warn about the rest without quoting it', async () => {
-    for (const rest of ['$b hunter2$host', '$args hunter2', '$session_storage hunter2', '$b']) {
+    for (const rest of [
+      '$b hunter2$host',
+      '$args hunter2',
+      '$session_storage hunter2',
+      '$b',
+      '$session_secret ""',
+      '$session_check_ssi on',
+    ]) {
       const { constants, warnings } = await load({ KONG_NGINX_PROXY_SET: `$a 1; set ${rest}` })
       expect(constants).to.deep.equal({ a: '1' })
       expect(warnings).to.include('is partly ignored').and.not.include('hunter2')
@@ -136,7 +165,7 @@ types { text/html html; }
       load({ KONG_NGINX_HTTP_CLIENT_BODY_BUFFER_SIZE: size }, memoryBytes)
     const limits = await Promise.all(['32M', '8k', 'much'].map((size) => withBuffer(size)))
     expect(limits.map(({ config }) => config['proxy.held_body_max'] / 2 ** 20)).to.deep.equal([32, 8, 8])
-    expect(limits.map(({ warnings }) => warnings !== '')).to.deep.equal([false, false, true])
+    expect(limits.map(({ warnings }) => warnings)).to.deep.equal(['', '', ''])
     const { faults, warnings } = await withBuffer('32m', 256 * 2 ** 20)
     expect([faults, warnings.includes('only 16 MB for bodies')]).to.deep.equal([[], true])
   })

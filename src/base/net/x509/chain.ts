@@ -33,19 +33,24 @@ export function verifyChain(
   nowMs: number,
 ): Chain {
   if (!isValidAt(leaf, nowMs)) throw new Error(`it is valid from ${leaf.validFrom} to ${leaf.validTo}`)
-  // As in OpenSSL, a configured root may have version 1, which has no CA flag, or be the client's own.
-  const authorities = trust.authorities.filter(
-    (one) => one.ca || fieldsOf(one).isVersion1 || one.raw.equals(leaf.raw),
-  )
+  const authorities = trust.authorities.filter((one) => one.ca || isOldRoot(one))
   const candidates = [...authorities, ...others.filter(({ ca }) => ca)].filter((one) => isValidAt(one, nowMs))
   let firstError: string | undefined
-  for (const chain of chainsOf(leaf, candidates, trust)) {
+  // As in OpenSSL, a self-signed certificate that is configured itself needs no issuer.
+  const isListed = isSelfIssued(leaf) && trust.authorities.some(({ raw }) => raw.equals(leaf.raw))
+  for (const chain of isListed ? [[leaf, leaf] as const] : chainsOf(leaf, candidates, trust)) {
     const error = validateChain(chain)
     if (!error) return chain
     firstError ??= error
   }
   if (firstError) throw new Error(firstError)
   throw new UnknownAuthority('its chain does not lead to a valid root in ca_certificates')
+}
+
+/** OpenSSL accepts a root without the CA flag if it has version 1, or a key usage that allows issuing. */
+function isOldRoot(certificate: X509Certificate): boolean {
+  const hasOnlyUsage = extensionOf(certificate, 'keyUsage') && !extensionOf(certificate, 'basicConstraints')
+  return Boolean(fieldsOf(certificate).isVersion1 || hasOnlyUsage) && isIssuedBy(certificate, certificate)
 }
 
 /**

@@ -37,11 +37,23 @@ const compat: LuaLibrary<unknown> = {
   constants: { lua51: true, jit: false, jit52: false, is_windows: false, dir_separator: '/' },
   names: ['load'],
   source: String.raw`local M = ...
+-- Penlight's methods run strings such as "|x| x + 1", and a snippet can get at an object with such methods.
+-- So that code sees nothing of the plugins.
+local function basics()
+  local env = { ipairs = ipairs, next = next, pairs = pairs, select = select, tonumber = tonumber,
+    tostring = tostring, type = type, unpack = unpack }
+  for name, library in pairs { math = math, string = string, table = table } do
+    env[name] = {}
+    for key, member in pairs(library) do env[name][key] = member end
+  end
+  return env
+end
+
 -- pl.template passes an environment, which the global load rejects.
 function M.load(source, name, _, env)
   local chunk, err = load(source, name)
-  if not chunk or env == nil then return chunk, err end
-  return assert(load("local _ENV = ... return function(...) " .. source .. "\nend", name))(env)
+  if not chunk then return nil, err end
+  return assert(load("local _ENV = ... return function(...) " .. source .. "\nend", name))(env or basics())
 end`,
 }
 
