@@ -45,9 +45,11 @@ function requireNode(range: string): void {
  */
 function handleEarlySignals(): void {
   if (process.pid !== 1) return
-  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+  // These commands report their result with their exit code, so an interrupted one must not return 0.
+  const hasResult = process.argv[2]?.startsWith('config')
+  for (const [signal, code] of Object.entries({ SIGTERM: 143, SIGINT: 130 })) {
     process.on(signal, () => {
-      if (process.listenerCount(signal) === 1) process.exit(0)
+      if (process.listenerCount(signal) === 1) process.exit(hasResult ? code : 0)
     })
   }
 }

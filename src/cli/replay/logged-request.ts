@@ -24,9 +24,6 @@ export interface LoggedRequest {
   readonly upstreamUri: string | undefined
 }
 
-/** The responses to a request whose protocol the route does not accept. */
-const protocolStatuses = [301, 302, 307, 308, 426]
-
 /** Stands for a body that the log lacks. Nothing reads it. */
 const unknownBody = new Readable()
 
@@ -34,10 +31,12 @@ const unknownBody = new Readable()
 export function readRequest(record: JsonObject): LoggedRequest | undefined {
   const { request, response, tries, source, upstream_uri: upstreamUri } = record
   if (!isObject(request) || !isObject(response) || typeof response.status !== 'number') return undefined
-  if (tries === undefined && source === undefined) return undefined
+  // Older versions of Kong log neither field if no route has matched.
+  if (tries === undefined && source === undefined && (record.route || response.status !== 404))
+    return undefined
   const isSent = (Array.isArray(tries) && tries.length > 0) || source === 'upstream'
   const status = isSent ? undefined : response.status
-  const incoming = incomingOf(record, request, protocolStatuses.includes(status ?? 0))
+  const incoming = incomingOf(record, request, isProtocolRejection(status, objectOf(record.route)))
   return (
     incoming && {
       incoming,
@@ -53,6 +52,14 @@ export function readRequest(record: JsonObject): LoggedRequest | undefined {
   )
 }
 
+/** A plugin can redirect too, so only the route's own status for plain HTTP counts, or 426. */
+function isProtocolRejection(status: number | undefined, route: JsonObject = {}): boolean {
+  const acceptsHttp = Array.isArray(route.protocols) && route.protocols.includes('http')
+  return (
+    status === 426 || (status !== undefined && !acceptsHttp && status === route.https_redirect_status_code)
+  )
+}
+
 function incomingOf(
   { client_ip: address, started_at: receivedAt }: JsonObject,
   { method, uri, url, headers: logged, tls }: JsonObject,
@@ -61,7 +68,8 @@ function incomingOf(
   if (typeof method !== 'string' || typeof uri !== 'string' || typeof address !== 'string') return undefined
   const [, scheme, authority = ''] = /^(https?):\/\/([^/?]*)/.exec(typeof url === 'string' ? url : '') ?? []
   const headers = isObject(logged) && headersOf(logged)
-  if (!scheme || !headers || !uri.startsWith('/')) return undefined
+  // The replacement character stands for a byte that was not UTF-8.
+  if (!scheme || !headers || !uri.startsWith('/') || uri.includes('\ufffd')) return undefined
   const { name, port = scheme === 'https' ? 443 : 80 } = splitHost(authority)
   // Troop logs neither `Transfer-Encoding` nor anything else that shows a chunked body.
   const length = headers.get('content-length') ?? (/^(POST|PUT|PATCH)$/.test(method) ? undefined : '0')

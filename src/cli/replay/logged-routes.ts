@@ -1,7 +1,7 @@
 // Relates the routes of a log to those of the files, and finds the records whose route cannot be told,
 // because they show the request after plugins have changed it.
 import { normalizePath } from '../../base/http/request-path.ts'
-import { type JsonObject, type Row, stringsIn } from '../../base/json.ts'
+import { isObject, type JsonObject, type Row, stringsIn } from '../../base/json.ts'
 import { normalizeHostName } from '../../base/net/host-name.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { parseTarget, type Target } from '../../proxy/http/url.ts'
@@ -20,6 +20,10 @@ import { isShipped } from './offline-resolver.ts'
 const cachedLengthMax = 2 ** 20
 
 const editable: readonly Attribute[] = ['headers', 'methods', 'expression']
+const editableWithHost: readonly Attribute[] = [...editable, 'hosts']
+
+/** Troop logs these as the client sent them, and Kong as plugins left them. */
+const editedOnlyInKong = [':method', 'host']
 
 interface LoggedRoute {
   readonly candidates: readonly Candidate[]
@@ -67,11 +71,14 @@ export class LoggedRoutes {
     if (!request || !candidates.some((candidate) => unmetAttributes(candidate, request).length === 0))
       return undefined
     const [own] = counterparts
-    const isUnknown = (name: string) => name !== ':method' || !logged.isFromTroop
+    const isUnknown = (name: string) => !logged.isFromTroop || !editedOnlyInKong.includes(name)
     const names = own ? this.#namesEditedOn(own).filter(isUnknown) : []
     if (request.headers.get('authorization') === 'REDACTED') names.push('authorization')
+    const uncertain = names.includes('host') ? editableWithHost : editable
     const mayMatch = (rival: Candidate) =>
-      rival.route.id !== own?.id && unmetAttributes(rival, request).every((one) => editable.includes(one))
+      request.path.startsWith(rival.path) &&
+      rival.route.id !== own?.id &&
+      unmetAttributes(rival, request).every((one) => uncertain.includes(one))
     return names.some((name) => this.#comparing.get(name)?.some(mayMatch)) ? undefined : counterparts
   }
 
@@ -112,15 +119,19 @@ export function mentions(config: JsonObject, name: string): boolean {
   )
 }
 
-function comparedNames({ headers, methods, expression }: Route): Set<string> {
+function comparedNames({ headers, hosts, methods, expression }: Route): Set<string> {
   const fields = [...(expression ?? '').matchAll(/http\.(?:headers|queries)\.(\w+)/g)].map(([, name]) => name)
   const names = [...Object.keys(headers ?? {}), ...(fields as string[])].map(headerKey)
-  return new Set(methods?.length || expression?.includes('http.method') ? [...names, ':method'] : names)
+  if (methods?.length || expression?.includes('http.method')) names.push(':method')
+  if (hosts?.length || expression?.includes('http.host')) names.push('host')
+  return new Set(names)
 }
 
 function conditionsOf({ protocols, methods, hosts, paths, headers, snis, expression }: JsonObject): string {
-  const lists = [protocols, methods, hosts, paths, headers, snis].map((value) =>
-    typeof value === 'object' && value !== null && Object.keys(value).length > 0 ? value : null,
+  // Kong writes the members of an object in any order.
+  const headerList = isObject(headers) ? Object.entries(headers).sort(([a], [b]) => (a < b ? -1 : 1)) : null
+  const lists = [protocols, methods, hosts, paths, headerList, snis].map((value) =>
+    Array.isArray(value) && value.length > 0 ? value : null,
   )
   return JSON.stringify([lists, expression])
 }

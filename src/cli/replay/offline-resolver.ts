@@ -28,6 +28,9 @@ export interface Replayed extends Resolution {
   readonly unknown: string | undefined
 }
 
+/** Returns true if the files give the consumer a credential for that authentication plugin. */
+type HasCredential = (plugin: ShippedPlugin, consumer: Row) => boolean
+
 /** The shipped plugins that run. Any other makes the outcome unknown, unless it is `isPassed`. */
 const evaluated = `key-auth basic-auth hmac-auth jwt acl cors ip-restriction bot-detection
   request-size-limiting request-transformer redirect request-termination`.split(/\s+/)
@@ -41,12 +44,19 @@ export class OfflineResolver {
     abortSignal: new AbortController().signal,
     onBodyRead: () => this.#giveUp('needs the body'),
   }
+  readonly #hasCredential: HasCredential
   #logged!: LoggedRequest
   #consumer: Row | undefined
   #pluginName = ''
   #unknown: string | undefined
 
-  constructor(catalog: Catalog, tables: RouteTables, plugins: readonly ShippedPlugin[]) {
+  constructor(
+    catalog: Catalog,
+    tables: RouteTables,
+    plugins: readonly ShippedPlugin[],
+    hasCredential: HasCredential,
+  ) {
+    this.#hasCredential = hasCredential
     // Tokens are checked for the time of their request.
     const clock = { ...systemClock, now: () => this.#logged?.incoming.receivedAt || systemClock.now() }
     // The plugins that run here neither count nor write.
@@ -119,7 +129,7 @@ export class OfflineResolver {
     const { isAuthenticated, status } = this.#logged
     // The record does not show which of several plugins has accepted the caller.
     if (isAuthenticated && status === 401) this.#giveUp('needs a credential that the log lacks')
-    if (this.#consumer) {
+    if (this.#consumer && (config.anonymous || this.#hasCredential(plugin, this.#consumer))) {
       request.consumer = this.#consumer
       request.credential = { consumer: this.#consumer.id ?? null }
       return true

@@ -5,9 +5,11 @@ import { systemClock } from '../../base/clock.ts'
 import { TroopError } from '../../base/errors.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
+import { memoize } from '../../base/memoize.ts'
 import { systemRandom } from '../../base/random.ts'
 import { routePlugins } from '../../node/host/plugins.ts'
-import { traitsKey } from '../../plugins/api/shipped.ts'
+import { type ShippedPlugin, traitsKey } from '../../plugins/api/shipped.ts'
+import { parseTarget } from '../../proxy/http/url.ts'
 import type { ProxyRequest } from '../../proxy/pipeline/proxy-request.ts'
 import { isGrpcType } from '../../proxy/routing/dialect/error-message.ts'
 import { RouteTables } from '../../proxy/routing/plans/route-tables.ts'
@@ -44,17 +46,30 @@ export class RecordComparer {
   constructor(files: ReadGateway, envPrefix: string | undefined) {
     const [plan, plugins] = [planOf(files), routePlugins(files.plugins)]
     const rowsOf = (kind: string) => plan.rowsOf(kind).map(({ row }) => row)
+    const ownersOf = memoize(({ gatewayEntities = [] }: ShippedPlugin) => {
+      const credentials = gatewayEntities.flatMap(({ name }) => rowsOf(name))
+      return new Set(credentials.map(({ consumer }) => consumer))
+    })
     const tables = new RouteTables({ logger: silentLogger, envPrefix })
-    this.#resolver = new OfflineResolver(fileCatalog(plan, tables), tables, plugins)
+    this.#resolver = new OfflineResolver(fileCatalog(plan, tables), tables, plugins, (plugin, { id }) =>
+      ownersOf(plugin).has(id),
+    )
     this.#routes = new LoggedRoutes(rowsOf('routes'), rowsOf('plugins'), plugins)
     this.#serviceNames = new Set(rowsOf('services').flatMap(({ name }) => name ?? []))
     for (const row of rowsOf('consumers')) this.#consumers.set(consumerKey(row), row)
   }
 
   /** Calls must not overlap. */
-  async compare(record: JsonObject): Promise<Verdict> {
+  compare(record: JsonObject): Promise<Verdict> {
+    return this.#compare(record).catch((error) => {
+      if (error instanceof RangeError) return 'the record is nested too deeply'
+      throw error
+    })
+  }
+
+  async #compare(record: JsonObject): Promise<Verdict> {
     const logged = readRequest(record)
-    if (!logged) return 'the record does not have a complete HTTP request'
+    if (!logged) return 'the record lacks a valid method, uri, url, headers, client_ip, status or tries'
     const { route, status, consumer, isAuthenticated } = logged
     if (!route && (status === undefined || logged.service)) return 'the record does not have its route'
     if (!route && status !== 404) return 'the request was rejected before routing'
@@ -142,7 +157,7 @@ function readsEditedHeader({ steps, plugin: name }: Replayed): boolean {
 }
 
 function compareUris(
-  { upstreamUri, isFromTroop }: LoggedRequest,
+  { upstreamUri, isFromTroop, isAuthenticated }: LoggedRequest,
   { steps }: Replayed,
   request: ProxyRequest,
 ): Found | string | undefined {
@@ -150,6 +165,7 @@ function compareUris(
   const at = upstreamUri.indexOf('?')
   if ((at < 0 ? upstreamUri : upstreamUri.slice(0, at)) !== request.path) return ['upstream_path']
   const [before, after] = [at < 0 ? '' : upstreamUri.slice(at + 1), request.query ?? '']
+  if (isAuthenticated && changesKeyHiding(steps, request, before)) return ['upstream_query']
   if (before === after) return undefined
   // Authentication is skipped for a known consumer, so nothing has removed its credentials.
   const ignored = steps.flatMap(({ plugin, config }) => credentialNamesOf(plugin, config))
@@ -158,6 +174,25 @@ function compareUris(
     isFromTroop &&
     steps.some(({ plugin, config }) => plugin.name === 'request-transformer' && !isRepeatable(config))
   return isEditedTwice ? changedByPlugin : ['upstream_query']
+}
+
+/** True if key-auth alone decides whether the service gets a key in the query, and now decides otherwise. */
+function changesKeyHiding(
+  steps: Replayed['steps'],
+  { incoming }: ProxyRequest,
+  loggedQuery: string,
+): boolean {
+  const [step, ...others] = steps.filter(({ plugin }) => plugin.authenticates)
+  if (step?.plugin.name !== 'key-auth' || others.length > 0 || !step.config.key_in_query) return false
+  const sent = new URLSearchParams(parseTarget(incoming.target)?.query)
+  const [name, ...more] = credentialNamesOf(step.plugin, step.config).filter(
+    (one) => sent.has(one) || incoming.headers.has(one),
+  )
+  if (name === undefined || more.length > 0 || incoming.headers.has(name)) return false
+  const isEdited = steps.some(
+    ({ plugin, config }) => plugin.name === 'request-transformer' && mentions(config, name),
+  )
+  return !isEdited && new URLSearchParams(loggedQuery).has(name) === step.config.hide_credentials
 }
 
 function sortedPairs(query: string, ignored: readonly string[]): string {

@@ -3,7 +3,7 @@ import type { Printer } from '../printer.ts'
 import type { DifferenceGroup, ReasonGroup, ReplayReport } from './replay-tally.ts'
 
 const neverChecked =
-  'Never checked: whether credentials are still valid, limits, headers, bodies, responses and target health.'
+  'Never checked: whether credentials are still valid, settings, limits, headers, bodies, responses and target health.'
 
 export function printReport(printer: Printer, report: ReplayReport, log: string): void {
   const { records, same, different, not_judged: notJudged, omitted } = report

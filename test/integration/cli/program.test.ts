@@ -70,6 +70,6 @@ describe('troop program', () => {
       act: (child) => silent.once('connection', () => child.kill('SIGTERM')),
     })
     silent.close()
-    expect(code).to.equal(0)
+    expect(code).to.equal(143)
   })
 })

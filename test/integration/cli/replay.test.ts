@@ -15,6 +15,7 @@ describe('troop config replay', () => {
   const line = JSON.stringify(kongRecord())
   const ann = { authenticated_entity: { id: 'key' }, consumer: { username: 'ann' } }
   const keyAuth = { name: 'key-auth', config: { hide_credentials: true } }
+  const consumers = [{ username: 'ann', keyauth_credentials: [{ key: 'renewed' }] }]
   let dir: string
   let plain: ReadGateway
 
@@ -118,7 +119,7 @@ describe('troop config replay', () => {
   })
 
   it('treats an authenticated request as that of its consumer, and finds a lost 401 or consumer', async () => {
-    const guarded = await filesWith({ plugins: [keyAuth] }, { consumers: [{ username: 'ann' }] })
+    const guarded = await filesWith({ plugins: [keyAuth] }, { consumers })
     const inQuery = { ...kongRecord({ uri: '/orders/7?b=1&apikey=k&a=2' }), upstream_uri: '/7?a=2&b=1' }
     expect(await verdictOf({ ...inQuery, ...ann }, guarded)).to.equal('same')
     expect(await verdictOf(kongRecord({ ownStatus: 401 }), guarded)).to.equal('same')
@@ -136,6 +137,48 @@ describe('troop config replay', () => {
     expect(await verdictOf(kongRecord({ headers }), files)).to.equal('same')
     expect(await verdictOf(kongRecord({ headers, ownStatus: 426 }), files)).to.equal('same')
     expect(await verdictOf(kongRecord(), files)).to.equal('outcome: served -> 426')
+  })
+
+  it('finds a key that now reaches the service or no longer does, and a second required credential', async () => {
+    const forwarded = { ...kongRecord({ uri: '/orders/7?apikey=k' }), ...ann }
+    const hidden = { ...forwarded, upstream_uri: '/7' }
+    const verdictsWith = async (...plugins: object[]) => {
+      const files = await filesWith({ plugins }, { consumers })
+      return [await verdictOf(forwarded, files), await verdictOf(hidden, files)]
+    }
+    const changed = 'upstream_query: null -> null'
+    expect(await verdictsWith(keyAuth)).to.deep.equal([changed, 'same'])
+    expect(await verdictsWith({ name: 'key-auth' })).to.deep.equal(['same', changed])
+    expect(await verdictsWith(keyAuth, { name: 'jwt' })).not.to.include('same')
+  })
+
+  it('reports no difference that comes from how Kong writes its records', async () => {
+    const behindBalancer = kongRecord({ headers: { 'x-forwarded-proto': 'https' }, ownStatus: 301 })
+    const redirect = { name: 'redirect', config: { location: 'https://new.test' } }
+    expect(
+      await verdictOf(behindBalancer, await filesWith({ protocols: ['https'], plugins: [redirect] })),
+    ).to.equal('same')
+
+    const rehost = { name: 'request-transformer', config: { replace: { headers: ['host:in.test'] } } }
+    const withRival = await filesWith(
+      { plugins: [rehost] },
+      { routes: [{ name: 'internal', hosts: ['in.test'], paths: ['/orders'] }] },
+    )
+    expect(await verdictOf(kongRecord({ headers: { host: 'in.test' } }), withRival)).to.include(
+      'a plugin changed it',
+    )
+
+    const record = kongRecord({ headers: { a: '1', b: '2' } })
+    const unnamed = { ...record, route: { ...record.route, name: null, headers: { b: ['2'], a: ['1'] } } }
+    expect(
+      await verdictOf(unnamed, await filesWith({ name: null, headers: { a: ['1'], b: ['2'] } })),
+    ).to.equal('same')
+    expect(await verdictOf(kongRecord({ uri: '/orders/\ufffd' }))).to.include('lacks a valid')
+  })
+
+  it('reads on after a record that is nested too deeply', async () => {
+    const deep = line.replace('"/orders"', '['.repeat(100_000) + ']'.repeat(100_000))
+    expect((await replayed(dir, `${deep}\n${line}`, plain)).report).to.include({ not_judged: 1, same: 1 })
   })
 
   it('does not judge what the log leaves open', async () => {
