@@ -1,5 +1,5 @@
-// Relates the routes of a log to those of the files, and finds the records whose route cannot be told,
-// because they show the request after plugins have changed it.
+// Matches a request log's routes to the routes in configuration files. Also detects log records whose route
+// is uncertain, because plugins had edited the request before it was logged.
 import { normalizePath } from '../../base/http/request-path.ts'
 import { isObject, type JsonObject, type Row, stringsIn } from '../../base/json.ts'
 import { normalizeHostName } from '../../base/net/host-name.ts'

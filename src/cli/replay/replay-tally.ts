@@ -3,7 +3,7 @@ import type { JsonObject } from '../../base/json.ts'
 import { escapeControls } from '../../base/text.ts'
 import type { Difference, Verdict } from './record-comparer.ts'
 
-/** Nobody reads more groups than this. Further differences are only counted. */
+/** The maximum number of difference groups in a replay report. Further differences are only counted. */
 const groupsMax = 1000
 const textLengthMax = 200
 

@@ -1,4 +1,4 @@
-// The lines with which `troop status` reports the routes whose rejections have jumped.
+// Formats the output of `troop status` for routes whose rejection rate has jumped.
 import { escapeControls } from '../../base/text.ts'
 import type { RejectionJump, RejectionJumpList } from '../../reports/cluster-activity.ts'
 import { shellWord } from '../dev/shell.ts'

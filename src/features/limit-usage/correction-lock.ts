@@ -15,7 +15,7 @@ import { type QueryableCluster, QueryDefinition } from '../../cluster/query-defi
 const leaseMs = 10_000
 const renewalIntervalMs = 2000
 
-/** How long a correction waits for those of other nodes. */
+/** The timeout for acquiring the lock while other nodes hold it. */
 const waitMsMax = 30_000
 
 /** The longest pause between attempts. A correction usually takes a few milliseconds. */

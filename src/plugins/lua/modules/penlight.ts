@@ -1,5 +1,5 @@
 // Penlight, a library that Kong ships and plugins use without declaring it. Troop loads the original files,
-// and replaces only those that depend on the platform. https://github.com/lunarmodules/Penlight
+// and replaces only `pl.compat` and `pl.file`. https://github.com/lunarmodules/Penlight
 import type { LuaLibrary } from '../runtime/library.ts'
 
 /** Debian's `lua-penlight` installs the library here. */

@@ -116,7 +116,7 @@ const variables: Readonly<Record<string, Variable>> = {
 
 /** lua-resty-session 3 reads its options from these variables, and uses its default if one is nil. */
 const sessionPrefix = 'session_'
-/** The values that Lua has assigned to these variables, and to those of `lua.variables`. */
+/** A request's assignments to `ngx.var.session_*` and to the names in `lua.variables`. */
 const assignedIn = memoize((_state: RequestState) => new Map<string, string | undefined>())
 /** The variables lie outside of Lua's bounded memory. The library needs fewer and shorter ones. */
 const assignedMax = 128
