@@ -17,7 +17,7 @@ export interface SignInIssuerDeps extends Pick<IssuersHost, 'clock' | 'logger'> 
   readonly network: () => Network
 }
 
-/** The Admin API has one issuer, which the operator has chosen, so it needs none of a worker's budgets. */
+/** The Admin API has a single trusted issuer, so it needs no memory budget or DNS cache. */
 const mainThread = { lookup: undefined, memory: unlimitedMemory, cacheShare: 1 }
 
 /** A person waits for each response. The plugin has the same default. */

@@ -26,10 +26,7 @@ export interface NodeTools extends AccessTools {
   readonly attempt: Attempt
   /** True if the operator's own code runs later, and so may change any part of the request. */
   readonly precedesCode?: boolean | undefined
-  /**
-   * True for a request that is only described to `troop explain`, whose user may have left out the body that
-   * a real request would have.
-   */
+  /** True for a dry run of `troop explain`. It may lack the body that a real request would have. */
   readonly isDescribed?: boolean
 }
 

@@ -190,7 +190,7 @@ function ignoredRule(directive: string): VariableRule {
 /**
  * Also checks any further directives inside the value. Kong inserts a value into nginx.conf unchanged, so
  * `off; deny all` is two directives, and so is `$a $b {…} deny all`.
- * @param own  a directive whose further statements the rule reads itself
+ * @param own  the name of an nginx directive that `rule` parses itself, also when it is repeated
  */
 function withEmbeddedDirectives(rule: VariableRule, own?: string): VariableRule {
   const outcomesOf = (text: string, context: TranslationContext) =>

@@ -21,7 +21,7 @@ export function isErrorObject(value: JsonObject): boolean {
   return value.type === 'error' || Boolean(value.error ?? memberAt(value.response, ['error']))
 }
 
-/** Most of the codes are those of `ResponseError` in OpenAI's SDK. */
+/** Error codes that blame the request. Most come from `ResponseError` in OpenAI's SDK. */
 const clientErrors = [
   /"(?:invalid_request_error|request_too_large|context_length_exceeded)"/,
   /"code"\s*:\s*"?4(?:00|13|22)\b/,
