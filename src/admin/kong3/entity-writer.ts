@@ -1,6 +1,7 @@
 // Writes rows of Kong 3's entities in a transaction: POST, PUT, PATCH and DELETE.
 
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
+import type { ParseMemory } from '../../base/parsing/parse-memory.ts'
 import { rejectIfSealed } from '../../base/sealed-row.ts'
 import type { Filter, StoreTransaction } from '../../datastore/rows/store.ts'
 import type { Warning } from '../../model/checks/warnings.ts'
@@ -12,6 +13,7 @@ import type { Entity } from '../../model/schema.ts'
 import type { Hashes } from '../../model/secrets/secret-hasher.ts'
 import { toStored } from '../../model/stored.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
+import { checkMemoryToUpdate } from '../server/body.ts'
 import { AdminError } from '../server/errors.ts'
 import { EntityReader, type EntityScope, idOf, keyField, scopeOf } from './entity-reader.ts'
 import { constraintViolationResponse, rejectWith, requireValid } from './rejections.ts'
@@ -40,17 +42,20 @@ export class EntityWriter extends EntityReader {
   readonly requirePrepared: References['requirePrepared']
   readonly #rows: StoreTransaction
   readonly #precondition: Precondition
+  readonly #memory: ParseMemory
 
   constructor(
     rows: StoreTransaction,
     context: ModelContext,
     precondition: Precondition,
     slowChecks: SlowChecks,
+    memory: ParseMemory,
   ) {
     super(rows, context)
     this.requirePrepared = slowChecks.require
     this.#rows = rows
     this.#precondition = precondition
+    this.#memory = memory
   }
 
   async insert(scope: EntityScope, given: Input): Promise<Row> {
@@ -126,6 +131,7 @@ export class EntityWriter extends EntityReader {
       this.#warnOfMove(scope, prepared)
       row = await this.#hashSecret(entity, prepared, old, given)
       const stored = toStored(entity, row, this.context.clock.now())
+      checkMemoryToUpdate(current, stored, this.#memory)
       // A PATCH without a `ttl` leaves the expiry unchanged.
       return isPatch && row.ttl === undefined && entity.expires
         ? { ...stored, expires_at: current.expires_at ?? null }

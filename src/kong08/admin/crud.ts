@@ -3,7 +3,7 @@
 
 import type { RouterContext } from '@koa/router'
 import { abandonmentOf } from '../../admin/server/abandoned-write.ts'
-import { readParameters, type SentParameters } from '../../admin/server/body.ts'
+import { checkMemoryToUpdate, readParameters, type SentParameters } from '../../admin/server/body.ts'
 import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { checkIfMatch, entityTag, sendTagged } from '../../admin/server/entity-tag.ts'
 import { badRequest, notFound } from '../../admin/server/errors.ts'
@@ -137,7 +137,9 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     const newRow = check(collection, given, { mode: 'replace' })
     const revise = (current: Row) => {
       checkIfMatch(ctx, toReply(entity, current))
-      return check(collection, given, { mode: 'replace', current })
+      const row = check(collection, given, { mode: 'replace', current })
+      checkMemoryToUpdate(current, row, ctx.parseMemory)
+      return row
     }
     const run = () =>
       write(ctx, entity, newRow, async (rows) => {
@@ -223,7 +225,9 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
       const revise = (current: Row) => {
         checkIfMatch(ctx, toReply(entity, current))
         rejectIfSealed(entity.name, current, given.input)
-        return check(collection, given, { mode: 'patch', current })
+        const row = check(collection, given, { mode: 'patch', current })
+        checkMemoryToUpdate(current, row, ctx.parseMemory)
+        return row
       }
       const found = { ...where, ...scope }
       const written = await write(ctx, entity, { ...given.input, ...found }, (rows) =>

@@ -82,6 +82,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     settle: () => upstreams.settle(),
     saveLoss: (loss) => lostChanges.save(loss),
     bringsConfiguration: () => hasOwnConfiguration(config),
+    checkMemory: node.memory.check,
     services,
   })
   laterParts.cluster = agent.cluster

@@ -1,5 +1,7 @@
 // Both Admin APIs reject a body that does not fit into memory, before they parse it.
 import { expect } from 'chai'
+import { gatewayTables } from '../../../src/model/stored.ts'
+import { consumer } from '../../../src/model/tables/consumer.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { startAdmin } from '../../support/admin/admin.ts'
 import { startGatewayAdmin } from '../../support/admin/gateway-admin.ts'
@@ -25,6 +27,11 @@ for (const name of ['the Admin API', "Kong 0.8's Admin API"])
     })
     after(() => admin?.stop())
 
+    async function send(method: string, path: string, body?: object): Promise<number> {
+      const request = { method, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) }
+      return (await fetch(admin.origin + path, request)).status
+    }
+
     for (const [kind, { type, bytes }] of Object.entries(bodies))
       it(`rejects ${kind} with 413 if it can never fit, and with 503 if it does not fit now`, async () => {
         const statuses: number[] = []
@@ -43,15 +50,21 @@ for (const name of ['the Admin API', "Kong 0.8's Admin API"])
         expect(memory.reservedBytes).to.equal(0)
       })
 
+    it('rejects a small update of a large entity with 503, but still deletes it', async () => {
+      Object.assign(memory, { reservableBytes: 1e9, freeBytes: 1e9 })
+      for (const username of ['large', 'small'])
+        expect(await send('POST', '/consumers', { username })).to.equal(201)
+      const consumers = name.includes('0.8') ? consumer : gatewayTables.consumers
+      await store.write(null, (rows) =>
+        rows.update(consumers, { username: 'large' }, (row) => ({ ...row, custom_id: 'x'.repeat(300_000) })),
+      )
+      memory.freeBytes = 1
+      expect(await send('PATCH', '/consumers/large', { username: 'larger' })).to.equal(503)
+      expect(await send('PATCH', '/consumers/small', { username: 'smaller' })).to.equal(200)
+      expect(await send('DELETE', '/consumers/large')).to.equal(204)
+    })
+
     it('rejects a body with 503 if its memory is taken while it waits for the datastore', async () => {
-      const send = async (method: string, path: string, body: object) => {
-        const request = {
-          method,
-          headers: { 'Content-Type': 'application/json' },
-          body: JSON.stringify(body),
-        }
-        return (await fetch(admin.origin + path, request)).status
-      }
       Object.assign(memory, { reservableBytes: 1e9, freeBytes: 1e9 })
       expect(await send('POST', '/consumers', { username: 'ada' })).to.equal(201)
       const write = store.write.bind(store)

@@ -118,13 +118,13 @@ export class LimitedNode {
 
   /** Returns the highest sample of each kind. The samples may be from different moments. */
   async peak(): Promise<string> {
-    const kinds = Object.entries(await this.#peakUse()).map(
+    const kinds = Object.entries(await this.peakUse()).map(
       ([kind, bytes]) => `${kind} ${Math.round(bytes / 2 ** 20)}`,
     )
     return `peak MB: ${kinds.join(', ')}`
   }
 
-  async #peakUse(): Promise<GroupUse> {
+  async peakUse(): Promise<GroupUse> {
     this.#sampler.postMessage('peak')
     return (await once(this.#sampler, 'message'))[0]
   }
@@ -149,7 +149,7 @@ export class LimitedNode {
   async expectUnharmed(): Promise<void> {
     expect(this.group.kills, 'processes killed for lack of memory').to.equal(0)
     // Version 1 of control groups does not enforce the limit on socket buffers, but version 2 would have.
-    expect((await this.#peakUse()).unreclaimable, 'the peak use').to.be.below(this.group.limitBytes)
+    expect((await this.peakUse()).unreclaimable, 'the peak use').to.be.below(this.group.limitBytes)
     const metrics = await this.metrics()
     for (const name of ['troop_worker_deaths_total', 'troop_worker_hangs_total'])
       expect(metrics.value(name), name).to.equal(0)

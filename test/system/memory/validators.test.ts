@@ -18,6 +18,9 @@ import { tally } from './transfer.ts'
 
 const turnMsMax = 500
 
+/** The limit also covers the kernel's memory for the node's processes, which the samples leave out. */
+const kernelBytes = 10 * 2 ** 20
+
 const formats = {
   '2 MiB of JSON': () => textOf(2 * 2 ** 20, JSON.stringify),
   '512 KiB of YAML': () => textOf(512 * 1024, (document) => stringify(document)),
@@ -100,12 +103,38 @@ for (const size of sizes.filter(({ limitMb }) => limitMb === 256))
       expect(wrong, step).to.deep.equal([])
     }
 
+    async function edit(changes: JsonObject): Promise<void> {
+      const { status, text } = await node.process.askGateway('PATCH', '/plugins/api', changes)
+      // The Admin API rejects a large write while the memory for it is not free.
+      if (status !== 200) expect(text).to.include('more than is free now')
+      // The new document may have to wait until the memory of the old one is free.
+      await eventually(async () => expect(await send(smallCall)).to.equal('200'))
+      await endStep(`an edit (${status}) and a request`)
+    }
+
     async function restart(): Promise<void> {
       node.process.signal('SIGTERM')
       await node.process.ended()
       await node.process.launch()
       await endStep('a restart')
     }
+
+    // Without earlier load, the node is more likely to accept the edits.
+    it('stays clear of the limit while it edits and deletes the largest document', async () => {
+      const api_spec = documents['2 MiB of JSON'] as string
+      await node.add('/routes/api/plugins', {
+        name: 'oas-validation',
+        instance_name: 'api',
+        config: { api_spec },
+      })
+      await sendAlone('the first request', smallCall)
+      await edit({ config: { api_spec: api_spec.replace('3.0.3', '3.0.4') } })
+      await edit({ tags: ['edited'] })
+      expect((await node.process.askGateway('DELETE', '/plugins/api')).status).to.equal(204)
+      await endStep('the deletion')
+      expect((await node.peakUse()).unreclaimable).to.be.below(node.group.limitBytes - kernelBytes)
+      await node.expectUnharmed()
+    })
 
     for (const format of Object.keys(formats))
       it(`survives expensive bodies, an edit and a restart with ${format}`, async () => {
@@ -122,13 +151,7 @@ for (const size of sizes.filter(({ limitMb }) => limitMb === 256))
         for (const [name, call] of Object.entries(calls)) await expectQuick(name, call)
         await sendAtOnce('all at once', [...crowd, ...crowd])
 
-        // The Admin API rejects a large write while the memory to parse it is not free.
-        const config = { api_spec: api_spec.replace('3.0.3', '3.0.4') }
-        const { status, text } = await node.process.askGateway('PATCH', '/plugins/api', { config })
-        if (status !== 200) expect(text).to.include('more than is free now')
-        // The new document may have to wait until the memory of the old one is free.
-        await eventually(async () => expect(await send(smallCall)).to.equal('200'))
-        await endStep(`an edit (${status}) and a request`)
+        await edit({ config: { api_spec: api_spec.replace('3.0.3', '3.0.4') } })
         await bystander.stop()
         expect(tally(bystander.failures), bystander.summary).to.deep.equal({})
         await node.expectUnharmed()
