@@ -10,10 +10,15 @@ const errorPattern = /"error"\s*:\s*[{"]|"type"\s*:\s*"error"/
  * `error`.
  */
 export function isProviderError(text: string): boolean {
-  if (/^(?:event: ?error\b|error:)/m.test(text)) return true
+  if (hasErrorName(text)) return true
   if (!errorPattern.test(text)) return false
   const value = tryParseObject(dataOf(text) || text)
   return !value || isErrorObject(value)
+}
+
+/** True if the name of a server-sent event, or the field `error` of llama.cpp, marks it as an error. */
+export function hasErrorName(event: string): boolean {
+  return /^(?:event: ?(?:error|response\.failed)\b|error:)/m.test(event)
 }
 
 /** OpenAI's Responses API has three forms: a flat `error` event, a nested `error`, and a failed response. */

@@ -133,12 +133,17 @@ export class UsageMeter implements ResponseObserver {
 
   onData(chunk: Uint8Array): void {
     this.attempt.onData(chunk)
-    const { errorEventStatus } = this.attempt
-    if (errorEventStatus) this.#request.errorEventStatus = errorEventStatus
+    this.#reportErrorEvent()
   }
 
   onEnd(): void {
     this.attempt.onEnd()
+    this.#reportErrorEvent()
+  }
+
+  #reportErrorEvent(): void {
+    const { errorEventStatus } = this.attempt
+    if (errorEventStatus) this.#request.errorEventStatus = errorEventStatus
   }
 
   onClose(): void {

@@ -1,13 +1,23 @@
 // Reads the token usage from a JSON response or from server-sent events. It supports the `usage` formats of
 // OpenAI's Chat Completions and Responses APIs, Anthropic, Converse and Cohere, and Gemini's `usageMetadata`.
-import { isObject, type Json, type JsonObject, tryParseJson, tryParseObject } from '../../../base/json.ts'
+import {
+  isObject,
+  type Json,
+  type JsonObject,
+  memberAt,
+  tryParseJson,
+  tryParseObject,
+} from '../../../base/json.ts'
 import { JsonOutline } from './json-outline.ts'
-import { isClientError, isErrorObject } from './provider-error.ts'
+import { hasErrorName, isClientError, isErrorObject } from './provider-error.ts'
 import { estimateCompletion } from './token-estimates.ts'
 import { dataOf, eventEnd, splitEvents } from './usage-event.ts'
 
 /** Only the end of a longer event or body is kept, since that is where providers put the usage. */
 const heldBytesMax = 256 * 1024
+
+/** An event's name and error code come within this many bytes. */
+const eventStartBytes = 1024
 
 /** The model's name becomes a label of metrics. */
 const modelCharsMax = 200
@@ -94,6 +104,7 @@ export class UsageReader {
   write(chunk: Uint8Array): void {
     const bytes = this.#held + Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length).toString('latin1')
     for (const part of this.#isStream ? splitEvents(bytes) : [bytes]) {
+      if (part.length > heldBytesMax) this.#readEventName(part)
       this.#held = part.length > heldBytesMax ? part.slice(-heldBytesMax / 4) : part
       if (this.#needsStatus && part.length > heldBytesMax) {
         this.#outline ??= new JsonOutline()
@@ -112,6 +123,16 @@ export class UsageReader {
     outline?.write(held)
     if (outline) this.#readText(outline.text)
     this.#readText(held)
+    this.#readEventName(held)
+  }
+
+  #readEventName(bytes: string): void {
+    const start = bytes.slice(0, eventStartBytes)
+    if (this.#isStream && hasErrorName(start)) this.#noteError(start)
+  }
+
+  #noteError(text: string): void {
+    this.errorStatus ??= isClientError(text) ? 400 : 502
   }
 
   #readText(bytes: string): void {
@@ -133,7 +154,8 @@ export class UsageReader {
     if (partEnd.test(type) || hasFinishReason(piece)) this.isContentFinished = true
     this.unreportedTokens += tokens
     this.textTokens += tokens
-    if (isErrorObject(piece)) this.errorStatus ??= isClientError(JSON.stringify(piece)) ? 400 : 502
+    // The rest of a failed response repeats the client's own fields.
+    if (isErrorObject(piece)) this.#noteError(JSON.stringify(memberAt(piece.response, ['error']) ?? piece))
     for (const part of [piece, piece.response, piece.message, piece.delta]) {
       if (!isObject(part)) continue
       const model = part.model ?? part.modelVersion

@@ -1,5 +1,6 @@
 // Fallbacks, budgets, guards, redaction, logs and the transformers, with translated providers.
 import { once } from 'node:events'
+import { request } from 'node:http'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
@@ -362,19 +363,44 @@ for (const provider of nativeProviders) {
 }
 
 describe('ai-proxy without a translation', () => {
-  it('counts a stream with an error event as failed, and does not cache it', async () => {
-    const at = await startModelRoute('ai-proxy')
-    try {
-      await at.plugin.configure({ route_type, ...at.first.fieldsFor('one') })
+  const eventOf = (data: JsonObject) => `data: ${JSON.stringify(data)}\n\n`
+  const content = eventOf({ choices: [{ delta: { content: 'Bon' } }] })
+  const error = eventOf({ error: { message: 'Overloaded' } })
+  const failedResponse = (fields: JsonObject) =>
+    `event: response.failed\n${eventOf({ response: { error: { code: 'server_error' }, ...fields } })}`
+  let at: ModelRoute
+
+  beforeEach(async () => {
+    at = await startModelRoute('ai-proxy')
+    await at.plugin.configure({ route_type, ...at.first.fieldsFor('one') })
+  })
+  afterEach(() => at.stop())
+
+  for (const [kind, event] of Object.entries({
+    'an error event': error,
+    'an unterminated error event': error.slice(0, -1),
+    'an event named error': 'event: error\ndata: Overloaded\n\n',
+    "llama.cpp's error field": 'error: {"code":500,"message":"Overloaded"}\n\n',
+    'a very long failed response': failedResponse({ instructions: 'x'.repeat(300_000) }),
+    "a failed response that repeats a client's code": failedResponse({ metadata: { code: 'product_image' } }),
+  }))
+    it(`counts a stream with ${kind} as failed, and does not cache it`, async () => {
       const cached = { request_method: ['POST'], content_type: ['text/event-stream'] }
       await at.plugin.setup.add('proxy-cache', { strategy: 'memory', ...cached })
-      const events = [{ choices: [{ delta: { content: 'Bon' } }] }, { error: { message: 'Overloaded' } }]
-      const text = events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join('')
+      const text = content + event
       at.first.reply = (response) => response.setHeader('Content-Type', 'text/event-stream').end(text)
       expect([(await at.post(stream)).body, (await at.post(stream)).body]).deep.equal([text, text])
       expect([at.first.asked.length, at.outcomes]).deep.equal([2, [502, 502]])
-    } finally {
-      await at.stop()
-    }
+    })
+
+  it('counts a stream as failed if the client disconnects at its error event', async () => {
+    at.first.reply = (response) =>
+      response.setHeader('Content-Type', 'text/event-stream').write(content + error)
+    const { port } = at.plugin.gateway
+    const call = request({ host: '127.0.0.1', port, method: 'POST', headers: { host: 'test' } })
+    const [response] = await once(call.end(JSON.stringify(stream)), 'response')
+    for await (const chunk of response) if (String(chunk).includes('Overloaded')) break
+    await until(() => at.outcomes.length > 0)
+    expect(at.outcomes).deep.equal([502])
   })
 })
