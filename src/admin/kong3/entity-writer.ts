@@ -1,7 +1,6 @@
 // Writes rows of Kong 3's entities in a transaction: POST, PUT, PATCH and DELETE.
 
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
-import type { ParseMemory } from '../../base/parsing/parse-memory.ts'
 import { rejectIfSealed } from '../../base/sealed-row.ts'
 import type { Filter, StoreTransaction } from '../../datastore/rows/store.ts'
 import type { Warning } from '../../model/checks/warnings.ts'
@@ -13,7 +12,6 @@ import type { Entity } from '../../model/schema.ts'
 import type { Hashes } from '../../model/secrets/secret-hasher.ts'
 import { toStored } from '../../model/stored.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
-import { checkMemoryToUpdate } from '../server/body.ts'
 import { AdminError } from '../server/errors.ts'
 import { EntityReader, type EntityScope, idOf, keyField, scopeOf } from './entity-reader.ts'
 import { constraintViolationResponse, rejectWith, requireValid } from './rejections.ts'
@@ -42,20 +40,20 @@ export class EntityWriter extends EntityReader {
   readonly requirePrepared: References['requirePrepared']
   readonly #rows: StoreTransaction
   readonly #precondition: Precondition
-  readonly #memory: ParseMemory
+  readonly #checkMemory: (rows: readonly Row[]) => void
 
   constructor(
     rows: StoreTransaction,
     context: ModelContext,
     precondition: Precondition,
     slowChecks: SlowChecks,
-    memory: ParseMemory,
+    checkMemory: (rows: readonly Row[]) => void,
   ) {
     super(rows, context)
     this.requirePrepared = slowChecks.require
     this.#rows = rows
     this.#precondition = precondition
-    this.#memory = memory
+    this.#checkMemory = checkMemory
   }
 
   async insert(scope: EntityScope, given: Input): Promise<Row> {
@@ -64,6 +62,7 @@ export class EntityWriter extends EntityReader {
     const table = this.table(entity)
     if (entity.key) await this.#removeExpired(entity, { [entity.key]: row[entity.key] as string })
     const stored = toStored(entity, row, this.context.clock.now())
+    this.#checkMemory([stored])
     const written = await translateViolations(entity, this.#rows.insert(table, stored))
     return this.#finish(entity, written, row.snis)
   }
@@ -131,7 +130,7 @@ export class EntityWriter extends EntityReader {
       this.#warnOfMove(scope, prepared)
       row = await this.#hashSecret(entity, prepared, old, given)
       const stored = toStored(entity, row, this.context.clock.now())
-      checkMemoryToUpdate(current, stored, this.#memory)
+      this.#checkMemory([current, stored])
       // A PATCH without a `ttl` leaves the expiry unchanged.
       return isPatch && row.ttl === undefined && entity.expires
         ? { ...stored, expires_at: current.expires_at ?? null }

@@ -2,12 +2,11 @@
 import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
 import type { Context } from 'koa'
-import { isObject, type JsonObject, type Row, tryParseJson } from '../../base/json.ts'
+import { isObject, type JsonObject, tryParseJson } from '../../base/json.ts'
 import { countJson, jsonCost } from '../../base/parsing/json-cost.ts'
 import { multipartCost } from '../../base/parsing/multipart-cost.ts'
 import {
   checkMemory,
-  isLimited,
   needsScan,
   type ParseMemory,
   reserveBytes,
@@ -62,15 +61,6 @@ export function checkMemoryToValidate(body: Buffer, memory: ParseMemory): Memory
   const check = () => checkMemory(memory, bytes)
   check()
   return check
-}
-
-/**
- * An update copies both versions of its row in the statement, in the event and in the embedded Postgres. That
- * takes up to 10 times their size, however small the request is.
- * @throws {ParseRejected}
- */
-export function checkMemoryToUpdate(before: Row, after: Row, memory: ParseMemory): void {
-  if (isLimited(memory)) checkMemory(memory, 10 * Buffer.byteLength(JSON.stringify([before, after])))
 }
 
 /** Checks Content-Length, before the body is read. */

@@ -12,7 +12,7 @@ const unscannedLengthMax = 16 * 1024
  * Allocations up to this size need no reservation. The margin above the memory budget covers them, which
  * saves a measurement.
  */
-const unreservedBytesMax = 2 * 2 ** 20
+export const unreservedBytesMax = 2 * 2 ** 20
 
 /** Adds a margin, because the estimates are only just sufficient for worst-case bodies. */
 const safetyFactor = 1.1
@@ -29,9 +29,9 @@ export class ParseRejected extends TroopError {
   /** False if the body would not fit even without other traffic. */
   readonly isTemporary: boolean
 
-  constructor(bytes: number, isTemporary: boolean) {
+  constructor(bytes: number, isTemporary: boolean, step = 'parsing the body') {
     const available = isTemporary ? 'is free now' : 'the memory limit allows'
-    const message = `parsing the body needs about ${Math.ceil(bytes / 2 ** 20)} MB, more than ${available}`
+    const message = `${step} needs about ${Math.ceil(bytes / 2 ** 20)} MB, more than ${available}`
     super('parse-memory', message, { hint: 'send fewer values, or raise the memory limit', expose: true })
     this.isTemporary = isTemporary
   }

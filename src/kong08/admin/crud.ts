@@ -3,7 +3,7 @@
 
 import type { RouterContext } from '@koa/router'
 import { abandonmentOf } from '../../admin/server/abandoned-write.ts'
-import { checkMemoryToUpdate, readParameters, type SentParameters } from '../../admin/server/body.ts'
+import { readParameters, type SentParameters } from '../../admin/server/body.ts'
 import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { checkIfMatch, entityTag, sendTagged } from '../../admin/server/entity-tag.ts'
 import { badRequest, notFound } from '../../admin/server/errors.ts'
@@ -14,6 +14,7 @@ import { send, sendInPieces } from '../../admin/server/reply.ts'
 import { actorOf, addressOf, parametersOf } from '../../admin/server/request.ts'
 import { isReader, secretLookupError } from '../../admin/server/rights.ts'
 import { checkCommitted, sendWarnings } from '../../admin/server/warning-header.ts'
+import { checkMemoryToWrite } from '../../admin/server/write-memory.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
@@ -126,7 +127,10 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     })
 
   const insert = (ctx: RouterContext, { entity }: Collection, row: Row) =>
-    write(ctx, entity, row, (rows) => rows.insert(entity, row))
+    write(ctx, entity, row, (rows) => {
+      checkMemoryToWrite(ctx, [row])
+      return rows.insert(entity, row)
+    })
 
   /**
    * Retries if a writer that does not take the row's advisory lock, such as an older node, has inserted the
@@ -138,13 +142,14 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     const revise = (current: Row) => {
       checkIfMatch(ctx, toReply(entity, current))
       const row = check(collection, given, { mode: 'replace', current })
-      checkMemoryToUpdate(current, row, ctx.parseMemory)
+      checkMemoryToWrite(ctx, [current, row])
       return row
     }
     const run = () =>
       write(ctx, entity, newRow, async (rows) => {
         if (await rows.update(entity, { ...scope, id: newRow.id as string }, revise)) return
         checkIfMatch(ctx, null)
+        checkMemoryToWrite(ctx, [newRow])
         await rows.insert(entity, newRow)
       })
     return run().catch((error) => (isDuplicate(error, 'id') ? run() : Promise.reject(error)))
@@ -226,7 +231,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
         checkIfMatch(ctx, toReply(entity, current))
         rejectIfSealed(entity.name, current, given.input)
         const row = check(collection, given, { mode: 'patch', current })
-        checkMemoryToUpdate(current, row, ctx.parseMemory)
+        checkMemoryToWrite(ctx, [current, row])
         return row
       }
       const found = { ...where, ...scope }

@@ -32,6 +32,16 @@ for (const name of ['the Admin API', "Kong 0.8's Admin API"])
       return (await fetch(admin.origin + path, request)).status
     }
 
+    async function addConsumer(username: string, length: number): Promise<void> {
+      Object.assign(memory, { reservableBytes: 1e9, freeBytes: 1e9 })
+      expect(await send('POST', '/consumers', { username })).to.equal(201)
+      const consumers = name.includes('0.8') ? consumer : gatewayTables.consumers
+      const custom_id = username.padEnd(length, '.')
+      await store.write(null, (rows) =>
+        rows.update(consumers, { username }, (row) => ({ ...row, custom_id })),
+      )
+    }
+
     for (const [kind, { type, bytes }] of Object.entries(bodies))
       it(`rejects ${kind} with 413 if it can never fit, and with 503 if it does not fit now`, async () => {
         const statuses: number[] = []
@@ -51,17 +61,33 @@ for (const name of ['the Admin API', "Kong 0.8's Admin API"])
       })
 
     it('rejects a small update of a large entity with 503, but still deletes it', async () => {
-      Object.assign(memory, { reservableBytes: 1e9, freeBytes: 1e9 })
-      for (const username of ['large', 'small'])
-        expect(await send('POST', '/consumers', { username })).to.equal(201)
-      const consumers = name.includes('0.8') ? consumer : gatewayTables.consumers
-      await store.write(null, (rows) =>
-        rows.update(consumers, { username: 'large' }, (row) => ({ ...row, custom_id: 'x'.repeat(300_000) })),
-      )
+      await addConsumer('large', 300_000)
+      await addConsumer('small', 1)
       memory.freeBytes = 1
       expect(await send('PATCH', '/consumers/large', { username: 'larger' })).to.equal(503)
       expect(await send('PATCH', '/consumers/small', { username: 'smaller' })).to.equal(200)
       expect(await send('DELETE', '/consumers/large')).to.equal(204)
+    })
+
+    it('rejects the update of a large entity with 503 while another one needs the free memory', async () => {
+      await addConsumer('first', 300_000)
+      await addConsumer('second', 300_000)
+      memory.freeBytes = 10e6
+      const [written, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+      const write = store.write.bind(store)
+      store.write = async (...call) => {
+        store.write = write
+        const result = await write(...call)
+        written.resolve()
+        await resumed.promise
+        return result
+      }
+      const first = send('PATCH', '/consumers/first', { username: 'first' })
+      await written.promise
+      const statuses = [await send('PATCH', '/consumers/second', { username: 'second' })]
+      resumed.resolve()
+      statuses.push(await first, await send('PATCH', '/consumers/second', { username: 'second' }))
+      expect(statuses).to.deep.equal([503, 200, 200])
     })
 
     it('rejects a body with 503 if its memory is taken while it waits for the datastore', async () => {

@@ -1,0 +1,40 @@
+// Admits a write only if its rows fit in memory, beside those of other running writes. A write copies its
+// rows in the statement, in the event and in the embedded Postgres, however small its request is.
+//
+// It holds no reservation. The memory that it has taken would then count twice, and the false pressure would
+// abort transfers.
+import type { Context } from 'koa'
+import type { Row } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
+import { isLimited, ParseRejected, unreservedBytesMax } from '../../base/parsing/parse-memory.ts'
+
+/** The measured peak for each byte of a row, plus 10%. */
+const bytesPerRowByte = 11
+
+const step = 'writing the entity'
+
+/** The bytes of each running write, for each memory budget. */
+const runningWrites = memoize((_memory: object) => new Map<object, number>())
+
+/**
+ * Call it right before the statement. The write counts as running until its response has closed.
+ * @param rows  the new row, and for an update also the stored one
+ * @throws {ParseRejected}
+ */
+export function checkMemoryToWrite(ctx: Context, rows: readonly Row[]): void {
+  const { parseMemory: memory, res } = ctx
+  if (!isLimited(memory)) return
+  const bytes = bytesPerRowByte * Buffer.byteLength(JSON.stringify(rows))
+  if (bytes <= unreservedBytesMax) return
+  if (bytes > memory.reservableBytes) throw new ParseRejected(bytes, false, step)
+
+  const running = runningWrites(memory)
+  // A retried transaction must not count twice.
+  running.delete(res)
+  const reservation = memory.reserve(running.values().reduce((sum, other) => sum + other, bytes))
+  if (!reservation) throw new ParseRejected(bytes, true, step)
+  reservation.release()
+  if (res.destroyed) return
+  running.set(res, bytes)
+  res.once('close', () => running.delete(res))
+}
