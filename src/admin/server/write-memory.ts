@@ -1,8 +1,8 @@
-// Admits a write only if its rows fit in memory, beside those of other running writes. A write copies its
-// rows in the statement, in the event and in the embedded Postgres, however small its request is.
+// Checks Admin API writes of large entities against the memory budget, including concurrent writes. The SQL
+// statement, the log event and the embedded Postgres each copy the rows, however small the request is.
 //
-// It holds no reservation. The memory that it has taken would then count twice, and the false pressure would
-// abort transfers.
+// The check holds no reservation, because the budget would count the write's memory twice. That false memory
+// pressure would abort transfers.
 import type { Context } from 'koa'
 import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
