@@ -148,7 +148,7 @@ describe('reads of the local copy', () => {
   })
 
   describe('as a snapshot', () => {
-    it('changes no file of a killed node', async () => {
+    it('changes no file of a killed node @slow', async () => {
       const killed = await duplicate()
       const contents = async () =>
         Promise.all((await readdir(killed)).map((name) => readFile(join(killed, name))))

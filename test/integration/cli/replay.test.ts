@@ -95,7 +95,7 @@ describe('troop config replay', () => {
     expect(report.records + report.unreadable_lines).to.equal(records.length)
   })
 
-  it('keeps 1,000 groups, escapes their text, and prints no query', async () => {
+  it('keeps 1,000 groups, escapes their text, and prints no query @slow', async () => {
     const lines = Array.from({ length: 1003 }, (_, i) => {
       const record = kongRecord({ uri: '/gone/\u001b[2J\u202e;sesame?apikey=sesame' })
       return JSON.stringify({ ...record, route: { id: `${i}`, name: `\u009b${i}`, paths: ['/gone'] } })

@@ -263,7 +263,7 @@ describe('files that a node applies', () => {
     expect(await names()).to.deep.equal(['a'])
   })
 
-  it('are read again after an outage that has delayed startup', async () => {
+  it('are read again after an outage that has delayed startup @slow', async () => {
     const failures = [new DatastoreAway(new Error('refused'))]
     const own = new PostgresStore(database)
     own.write = (...args) => (failures.length > 0 ? Promise.reject(failures.shift()) : store.write(...args))

@@ -193,7 +193,7 @@ forEachProtocol('the budget for bodies', (way) => {
     expect(responses.map(({ status }) => status)).deep.equal([200, 200])
   })
 
-  it('passes a single body that is larger than the budget, read ahead or for plugins', async () => {
+  it('passes a single body that is larger than the budget, read ahead or for plugins @slow', async () => {
     await addRoute('/plain', {})
     await addRoute('/both', { reads: {}, changes: {} })
     for (const path of ['/plain', '/both']) {

@@ -135,7 +135,7 @@ forEachProtocol('bodies on disk', (way) => {
   }
 
   for (const path of ['/plain', '/reads', '/peeks'])
-    it(`gives concurrent uploads to ${path} their own bytes and their length`, async () => {
+    it(`gives concurrent uploads to ${path} their own bytes and their length @slow`, async () => {
       const bodies = [0, 2, 4, 6, 8].map((more) => textOf(300_000 + more))
       await Promise.all(bodies.map((body) => put(path, body)))
       expect(bodies.map(framingOf)).deep.equal(bodies.map(({ length }) => length))

@@ -109,7 +109,7 @@ describe('connections with incomplete request heads', () => {
       await expectResponse()
     })
 
-    it('are limited all the same if no connection is silent', async () => {
+    it('are limited all the same if no connection is silent @slow', async () => {
       for (let i = 0; i < openingMaxUnderPressure + 10; i++) others.push(await connectUnread())
       await until(() => memory.sockets.size === openingMaxUnderPressure)
     })

@@ -48,7 +48,7 @@ describe('simulated cluster whose datastore has lost a registration', () => {
       expect(world.datastore.nodes.has(name)).to.equal(false)
     }))
 
-  it('does not undo a force-leave through a node that detects the failover later', () =>
+  it('does not undo a force-leave through a node that detects the failover later @slow', () =>
     scenario(2, (play) => {
       const { world, node, change, run } = play
       const { added, before } = addNode(play)
@@ -67,7 +67,7 @@ describe('simulated cluster whose datastore has lost a registration', () => {
     }))
 
   for (const how of ['has left', 'has left without the datastore', 'was removed'])
-    it(`does not write back a node that ${how}`, () =>
+    it(`does not write back a node that ${how} @slow`, () =>
       scenario(2, (play) => {
         const { world, node, change, run } = play
         const { added, before } = addNode(play)
@@ -94,7 +94,7 @@ describe('simulated cluster whose datastore has lost a registration', () => {
         expect(told.answer).to.deep.equal({ applied: 2, of: 2, lagging: [] })
       }))
 
-  it('keeps the newer registration of a node, although its generation is lower', () =>
+  it('keeps the newer registration of a node, although its generation is lower @slow', () =>
     scenario(1, (play) => {
       const { world, node, changeInDatastore, run } = play
       const { position } = world.datastore.head

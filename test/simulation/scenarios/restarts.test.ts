@@ -51,7 +51,7 @@ describe('a simulated node that restarts with the datastore', () => {
       }))
   }
 
-  it('serves the APIs of the datastore, not those of a copy that differs without an event', () =>
+  it('serves the APIs of the datastore, not those of a copy that differs without an event @slow', () =>
     withCopies((play) => {
       const { world, node, run } = play
       const disk = node(1).directory.disk as Disk
@@ -106,7 +106,7 @@ describe('a simulated node that restarts with the datastore', () => {
       expect(node(4).agent.copy?.completeId).to.equal(id)
     }))
 
-  it('fills a new copy if the log no longer has its position', () =>
+  it('fills a new copy if the log no longer has its position @slow', () =>
     withCopies((play) => {
       const { world, node, changeInDatastore, run } = play
       const id = node(1).agent.copy?.completeId

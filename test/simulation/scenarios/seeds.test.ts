@@ -79,7 +79,7 @@ describe('simulated cluster with a seed that failed before', () => {
   })
 
   for (const { what, plan } of failed)
-    it(`keeps all invariants: ${what} (${plan.seed})`, async () => {
+    it(`keeps all invariants: ${what} (${plan.seed}) @slow`, async () => {
       const { violation, lines } = await runPlan(plan, 'lines')
       expect(violation, lines.join('\n')).to.equal(undefined)
     })

@@ -17,7 +17,7 @@ describe('the bytes that a request promotes', () => {
     expect(gatewayPlugins.map(({ name }) => name).filter((name) => !tried.includes(name))).to.deep.equal([])
   })
 
-  it('are few if a plugin reads its body or its prompt', async () => {
+  it('are few if a plugin reads its body or its prompt @slow', async () => {
     expect(await trial.findSurvivors(/^(request-validator|ai-prompt-guard)$/)).to.deep.equal([])
   })
 })

@@ -183,7 +183,7 @@ describe('jumps in rejections among many routes', () => {
     expect(jumped).to.deep.equal([idOf(0)])
   })
 
-  it('invents none from the rejections that it has dropped', () => {
+  it('invents none from the rejections that it has dropped @slow', () => {
     const { jumped } = runMinutes(12, (send) => {
       each(1200, (route) => send(route, 10, 'key-auth'))
       each(1200, (route) => send(route, 10))

@@ -46,7 +46,7 @@ describe('the findings of a shadow run', () => {
     expect(text).not.to.include('not listed')
   })
 
-  it('keeps operations, frequent paths and other methods during a scan, and counts the rest', () => {
+  it('keeps operations, frequent paths and other methods during a scan, and counts the rest @slow', () => {
     const operation = { ...noOperation, operation: 'POST /items', rule: 'body is required' }
     const late = scan('late', 1000).flatMap((group, i) =>
       i % 20 ? group : [group, refused('GET /health', 20)],

@@ -435,7 +435,7 @@ describe('ResponseParser', () => {
     /** Node rejects these, or keeps a second `ETag`. */
     const needsMending = /X : y|(?<!\r)\n|Cookie: [^\xe9]|a\[0\]|ETag.*ETag/s
 
-    it('agrees with the parser of node:http on all responses that need no repair', async () => {
+    it('agrees with the parser of node:http on all responses that need no repair @slow', async () => {
       let taken = 0
       await fc.assert(
         fc.asyncProperty(text, method, async (text, method) => {

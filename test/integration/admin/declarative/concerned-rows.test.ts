@@ -238,7 +238,7 @@ describeWithKeyring('an admin job that reads only the affected consumers', (keys
     ['\u212aim', 'Kim'],
     ['haÿ', 'HAŸ'],
   ])
-    it(`requires confirmation for an undo if a security plugin refers to the consumer ${username} as ${anonymous}`, async () => {
+    it(`requires confirmation for an undo if a security plugin refers to the consumer ${username} as ${anonymous} @slow`, async () => {
       await apply({
         consumers: [{ username, acls: [{ group: 'staff' }] }, { username: 'ann' }, { username: 'Öther' }],
         plugins: [

@@ -340,7 +340,7 @@ consumers:
       })
     })
 
-    it('get 400 for a field whose name has thousands of dots', async () => {
+    it('get 400 for a field whose name has thousands of dots @slow', async () => {
       const sent = JSON.stringify({ _format_version: '3.0', ['a.'.repeat(20_000)]: 1 })
       expect((await ask('POST', '/config', sent)).body).to.include({ code: 14 })
     })

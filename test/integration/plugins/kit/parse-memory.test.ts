@@ -86,12 +86,12 @@ describe('a body that does not fit into memory', () => {
       await expectRejected(body)
     })
 
-    it(`is rejected as ${kind} by aws-lambda`, async () => {
+    it(`is rejected as ${kind} by aws-lambda @slow`, async () => {
       await lua.add('aws-lambda', lambdaAt(lua.upstream.port))
       await expectRejected(body)
     })
 
-    it(`is rejected as ${kind} by get_body in Lua, even under pcall`, async () => {
+    it(`is rejected as ${kind} by get_body in Lua, even under pcall @slow`, async () => {
       await lua.add('pre-function', { access: ['pcall(kong.request.get_body)'] })
       await expectRejected(body)
     })
@@ -104,7 +104,7 @@ describe('a body that does not fit into memory', () => {
     'an encoder': ['local t = {} for i = 1, 30000 do t[i] = i end require("cjson.safe").encode(t)', small],
   }
   for (const [name, [code, body]] of Object.entries(luaCalls))
-    it(`is rejected by ${name} in Lua`, async () => {
+    it(`is rejected by ${name} in Lua @slow`, async () => {
       await lua.add('pre-function', { access: [code] })
       await expectRejected(body)
     })
@@ -124,13 +124,13 @@ describe('a body that does not fit into memory', () => {
     'string.gsub': 'string.gsub, text:rep(3), "^.", "a"',
   }
   for (const [name, call] of Object.entries(growingCalls))
-    it(`is rejected while the result of ${name} grows`, async () => {
+    it(`is rejected while the result of ${name} grows @slow`, async () => {
       await lua.add('pre-function', { access: [`local text = ("\\1"):rep(1000000) pcall(${call})`] })
       await expectRejected(small)
     })
 
   for (const call of ['exit', 'error'])
-    it(`is rejected while the body of kong.response.${call} grows`, async () => {
+    it(`is rejected while the body of kong.response.${call} grows @slow`, async () => {
       const access = [`kong.response.${call}(400, { a = ("\\1"):rep(1000000) })`]
       await lua.add('pre-function', { access })
       expect(await statusesOf(small)).to.deep.equal([413, 503, 400])
@@ -142,7 +142,7 @@ describe('a body that does not fit into memory', () => {
     'a long string enters': 'pcall(ngx.encode_base64, ("a"):rep(2000000))',
   }
   for (const [name, code] of Object.entries(copies))
-    it(`is rejected before ${name} Lua`, async () => {
+    it(`is rejected before ${name} Lua @slow`, async () => {
       await lua.add('pre-function', { access: [code] })
       await expectRejected(small)
     })
@@ -173,7 +173,7 @@ describe('a body that does not fit into memory', () => {
     expect(await statusesOf(wide)).to.deep.equal([413, 503, 200])
   })
 
-  it('is rejected if only its encoding for a plugin server does not fit', async () => {
+  it('is rejected if only its encoding for a plugin server does not fit @slow', async () => {
     server.script = function* () {
       yield ['kong.request.get_body']
     }
@@ -233,7 +233,7 @@ describe('a body that does not fit into memory', () => {
         expect(await statusesOf(jsonBodies.emptyObjects(60_000), target)).to.deep.equal([413, 503, 200])
       })
 
-      it(`is not sent on as a response by ${name}`, async () => {
+      it(`is not sent on as a response by ${name} @slow`, async () => {
         await lua.add(name, { proto })
         message = protobufMessages.emptyRecords(16_000)
         expect(await statusesOf(small, target)).to.deep.equal([502, 503, 200])

@@ -155,7 +155,7 @@ describe('Lua in the background', () => {
       await expectMessages(['false'], 50_000)
     })
 
-    it('limits the number of timers of each plugin, and runs those of others', async () => {
+    it('limits the number of timers of each plugin, and runs those of others @slow', async () => {
       await run(`local refusal
         for i = 1, 4097 do refusal = select(2, ngx.timer.at(i <= 260 and 0 or 1e6, hang)) end
         kong.log.inspect(ngx.timer.running_count(), ngx.timer.pending_count(), refusal)`)
@@ -179,14 +179,14 @@ describe('Lua in the background', () => {
       expect([messages(), lua.errors]).to.deep.equal([['before'], []])
     })
 
-    it('aborts an endless loop, and runs its recurring timer again', async () => {
+    it('aborts an endless loop, and runs its recurring timer again @slow', async () => {
       await run('ngx.timer.every(1, function() print("run") while true do end end)')
       await expectMessages(['run', 'run'], 1000)
       await stop()
       expect(lua.errors.join()).to.include('more than 1000000 instructions')
     })
 
-    it('cancels the timers of a runtime that is replaced', async () => {
+    it('cancels the timers of a runtime that is replaced @slow', async () => {
       await startMine()
       await lua.send()
       await run('kept = { ("x"):rep(2 ^ 20) } for i = 2, 99 do kept[i] = kept[1] .. i end')
@@ -225,7 +225,7 @@ describe('Lua in the background', () => {
       await expectMessages(['falsetrue', 'falsefalse', 'truefalse', '[2,3]'], 1000)
     })
 
-    it('applies new options once it is empty', async () => {
+    it('applies new options once it is empty @slow', async () => {
       await run(`local function add(_, size)
           for i = 1, size do Queue.enqueue({ name = "q", max_batch_size = size }, show, nil, i) end
         end
@@ -319,7 +319,7 @@ describe('Lua in the background', () => {
     })
   }
 
-  it('checks and validates a plugin with a queue and with fields in Lua', async () => {
+  it('checks and validates a plugin with a queue and with fields in Lua @slow', async () => {
     expect((await checkLuaPlugin(folder)).findings).to.deep.equal([])
     const bench = await startBench({ plugins: [plugin], routes: true, print: () => {} })
     try {

@@ -148,7 +148,7 @@ describe('an installed Lua plugin', () => {
     })
   })
 
-  it('can rewrite a cache hit in the response phase', async () => {
+  it('can rewrite a cache hit in the response phase @slow', async () => {
     const code = `function Plugin:response()
       kong.response.exit(200, (kong.service.response.get_raw_body():gsub("%d", "*")))
     end`

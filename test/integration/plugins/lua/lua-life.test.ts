@@ -106,7 +106,7 @@ describe('the lifecycle of a Lua plugin', () => {
       expect(await statusOf('eve')).to.equal(403)
     })
 
-    it('treats a timer as a polling loop if it repeats its call and still runs after the wait', async () => {
+    it('treats a timer as a polling loop if it repeats its call and still runs after the wait @slow', async () => {
       await start({ ban: banList(server.url).replace(/banned = assert.*body/, 'while true do $& end') })
       lua.use('ban')
       const [eve, ann] = [await waiting('eve'), await waiting('ann')]
@@ -130,7 +130,7 @@ describe('the lifecycle of a Lua plugin', () => {
       expect(await statusOf('ann')).to.equal(200)
     })
 
-    it('responds with 503 until the first call of a loop has ended, however late', async () => {
+    it('responds with 503 until the first call of a loop has ended, however late @slow', async () => {
       await start({ ban: banList(server.url).replace(/banned = assert.*body/, 'while true do $& end') })
       lua.use('ban')
       await untilLoading()
@@ -163,7 +163,7 @@ describe('the lifecycle of a Lua plugin', () => {
       expect(await statusOf('eve')).to.equal(403)
     })
 
-    it('logs that requests no longer wait for a timer that sleeps', async () => {
+    it('logs that requests no longer wait for a timer that sleeps @slow', async () => {
       await start({ ban: banList(server.url).replace('function() banned', 'function() ngx.sleep(6) banned') })
       await pass(0)
       expect(sentences()).to.include('a startup timer began a long sleep')
@@ -181,7 +181,7 @@ describe('the lifecycle of a Lua plugin', () => {
       'a timer that starts another one': 'ngx.timer.at(0, load)',
       'a timer that starts itself again': 'load() ngx.timer.at(0, run)',
     }))
-      it(`waits for the first round of ${kind}`, async () => {
+      it(`waits for the first round of ${kind} @slow`, async () => {
         await start({
           ban: `local banned
             local function load() banned = require("resty.http").new():request_uri("${server.url}").body end
@@ -195,7 +195,7 @@ describe('the lifecycle of a Lua plugin', () => {
         expect(await first.status).to.equal(403)
       })
 
-    it('waits for the timers of the first configuration', async () => {
+    it('waits for the timers of the first configuration @slow', async () => {
       await start({
         ban: banList(server.url).replace('init_worker()', 'configure(all) if not all then return end'),
       })
@@ -218,7 +218,7 @@ describe('the lifecycle of a Lua plugin', () => {
       expect(await statusOf('ann')).to.equal(200)
     })
 
-    it('starts again without a request when the Lua runtime is replaced, and delays requests again', async () => {
+    it('starts again without a request when the Lua runtime is replaced, and delays requests again @slow', async () => {
       await start({
         ban: banList(server.url),
         leak: `function Plugin:init_worker()
@@ -247,7 +247,7 @@ describe('the lifecycle of a Lua plugin', () => {
     const otherId = '5d0c3a52-7f0e-4b8e-9a51-0c2f6a1d7e11'
 
     for (const scope of ['route', 'service', 'consumer', 'consumer_group'])
-      it(`gets each change of a configuration for another ${scope} before the next request`, async () => {
+      it(`gets each change of a configuration for another ${scope} before the next request @slow`, async () => {
         await start({ keys: keyList })
         add('a')
         const row = add('b', { [scope]: otherId })

@@ -131,7 +131,7 @@ describe('a plugin in Lua', () => {
       }
     }
 
-    it('loads its own files for the modules that 0.6.0 lacked', async () => {
+    it('loads its own files for the modules that 0.6.0 lacked @slow', async () => {
       const names = [
         'ffi-zlib',
         'ltn12',
@@ -149,12 +149,12 @@ describe('a plugin in Lua', () => {
       expect(await answerOf(expression, Object.fromEntries(files))).to.equal(names.join(''))
     })
 
-    it("does not replace the modules that Troop's own modules require", async () => {
+    it("does not replace the modules that Troop's own modules require @slow", async () => {
       const expression = 'require("ltn12"), (select(2, require("socket.http").request("nowhere")))'
       expect(await answerOf(expression, { 'ltn12.lua': 'return "own, "' })).to.equal('own, bad uri: nowhere')
     })
 
-    it("loads Troop's version of older modules, and of originals that call C", async () => {
+    it("loads Troop's version of older modules, and of originals that call C @slow", async () => {
       const files = { 'cjson.lua': 'return {}', 'resty/openssl.lua': 'local ffi = require "ffi"' }
       const expression = 'require("cjson").encode(require("resty.openssl").get_fips_mode())'
       expect(await answerOf(expression, files)).to.equal('false')
@@ -477,7 +477,7 @@ describe('a plugin in Lua', () => {
       expect(await findingsOf({ 'later.lua': source, 'own.lua': 'return {}' })).to.deep.equal([])
     })
 
-    it('gets no warnings for the members of a library that it tests first', async () => {
+    it('gets no warnings for the members of a library that it tests first @slow', async () => {
       const source = `local str = require "resty.string"
         if str.to_base64 and str.to_hex then return str.to_base64("a") end
         return str.to_base32("a")`

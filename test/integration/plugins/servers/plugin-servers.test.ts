@@ -372,7 +372,7 @@ describe('a plugin server', () => {
       expect(JSON.stringify(warnings)).to.include('piped.query has an unclosed quote or requires a shell')
     })
 
-    it("reports a failing query command, which is not fatal if it comes from Kong's variables", async () => {
+    it("reports a failing query command, which is not fatal if it comes from Kong's variables @slow", async () => {
       const faults = {
         ENOENT: [join(dir, 'absent')],
         'its query exited with 1': ['false'],

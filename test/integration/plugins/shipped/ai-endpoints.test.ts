@@ -137,7 +137,7 @@ describe('a request to a model', () => {
     expect(await addedTo({ contents: [] }, '/m%3AgenerateContent')).keys('generationConfig')
   })
 
-  it('reserves a fixed price for an image, and the configured one for a file', async () => {
+  it('reserves a fixed price for an image, and the configured one for a file @slow', async () => {
     await at.addBudget({ file_tokens: 60_000 })
     const data = 'A'.repeat(450_000)
     const parts: [JsonObject, number][] = [

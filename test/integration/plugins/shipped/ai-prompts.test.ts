@@ -111,7 +111,7 @@ describe('the prompt plugins', () => {
       expect(await passes(user('hi'), assistant([{ type: 'tool_use', name: 'order' }]))).equal(false)
     })
 
-    it("can limit a prompt's length with a regex repetition count above 1,000", async () => {
+    it("can limit a prompt's length with a regex repetition count above 1,000 @slow", async () => {
       await plugin.configure({ deny_patterns: ['.{1200,}'] })
       expect(await outcomeOf({ prompt: 'x'.repeat(1199) })).not.equal('bad request')
       expect(await outcomeOf({ prompt: 'x'.repeat(1200) })).equal('bad request')

@@ -85,7 +85,7 @@ describe('a backlog of uploads under severe memory pressure', () => {
     until(() => [...sockets].filter(({ bytesWritten }) => bytesWritten > upload.length).length >= uploads)
 
   for (const parserPath of ['fast', 'ordinary'] as const)
-    it(`gets connections in turn, since that frees its memory (${parserPath} parser path)`, async () => {
+    it(`gets connections in turn, since that frees its memory (${parserPath} parser path) @slow`, async () => {
       await using releases = new AsyncDisposableStack()
       const { clock, running, statuses, asked } = await startBacklog(
         http1(parserPath),
@@ -146,7 +146,7 @@ describe('a backlog of uploads under severe memory pressure', () => {
 })
 
 describe('single requests to many services under severe memory pressure', () => {
-  it('get their connections in turn', async () => {
+  it('get their connections in turn @slow', async () => {
     await using releases = new AsyncDisposableStack()
     // At eight connections for each sweep, the last ones wait for longer than a long backlog may.
     const requests = 8 * (standstillMs / sweepMs + 5)

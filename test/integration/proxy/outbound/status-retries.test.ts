@@ -162,17 +162,17 @@ describe('retries after a status', function () {
     expect([await get(1), attempts]).deep.equal([{ 502: 1 }, [1]])
   })
 
-  it('finds files that are each on one of three targets', async () => {
+  it('finds files that are each on one of three targets @slow', async () => {
     await serveTargets([0, 1, 2].map((i) => (path) => (Number(path.slice(1)) % 3 === i ? 200 : 404)))
     expect(await get(150, 50)).deep.equal({ 200: 150 })
   })
 
-  it('fails no GET if two of three addresses of a name return 503', async () => {
+  it('fails no GET if two of three addresses of a name return 503 @slow', async () => {
     await serveName([503, 503, 200])
     expect(await get(150, 50)).deep.equal({ 200: 150 })
   })
 
-  it('refunds successful retries at a single address that hides several servers', async () => {
+  it('refunds successful retries at a single address that hides several servers @slow', async () => {
     await serve('127.0.0.1', [() => (totalAttempts() % 3 === 0 ? 503 : 200)])
     expect(await get(100)).deep.equal({ 200: 100 })
   })

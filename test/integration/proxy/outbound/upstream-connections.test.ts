@@ -245,7 +245,7 @@ forRoutesAndApis('upstream connections', (model) => {
       await deaf.stop()
     })
 
-    it('responds with 504 if the upstream stops reading an upload for sendMs', async () => {
+    it('responds with 504 if the upstream stops reading an upload for sendMs @slow', async () => {
       await restart({ sendMs: 150 })
       forward(upstream.url)
       upstream.answer = (request) => void request.pause()

@@ -94,7 +94,7 @@ describe('a spool', () => {
     expect(error).to.include({ code: 'spool-failed' })
   })
 
-  it('lets a sort merge several runs, with duplicates and in the order of UTF-16', async () => {
+  it('lets a sort merge several runs, with duplicates and in the order of UTF-16 @slow', async () => {
     const starts = fc.sample(fc.string({ unit: fc.constantFrom(...'ab\x01ü\uffff😀'), maxLength: 6 }), 5000)
     const records = starts.map((start) => start + 'x'.repeat(2500))
     await using sort = new ExternalSort(dir)

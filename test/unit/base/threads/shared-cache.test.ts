@@ -39,7 +39,7 @@ describe('SharedCache', () => {
     expect(chosen.filter(([i, name]) => cache.versionOf(name) === versions[i])).deep.equal([])
   })
 
-  it('keeps the versions of nearly all names through five minutes of 2,000 other writes a second', () => {
+  it('keeps the versions of nearly all names through five minutes of 2,000 other writes a second @slow', () => {
     const cache = new SharedCache(sharedCacheBuffer(1000))
     const names = Array.from({ length: 10_000 }, (_, i) => `shop/products/${i}`)
     const versions = names.map((name) => cache.versionOf(name))

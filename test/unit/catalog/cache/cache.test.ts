@@ -243,7 +243,7 @@ describe('Cache', () => {
     expect(cache.peekStale('stand-in')).to.equal(undefined)
   })
 
-  it('evicts stale entries first, then the least recently used, for random operations', () => {
+  it('evicts stale entries first, then the least recently used, for random operations @slow', () => {
     const key = fc.integer({ min: 0, max: 40 }).map((n) => `key:${n}`)
     const size = fc.integer({ min: 0, max: 1200 })
     const step = fc.oneof(

@@ -305,7 +305,7 @@ describe('the local copy', () => {
       }
     })
 
-    it('cuts a page only on request, and sponsors a complete copy with such pages', async () => {
+    it('cuts a page only on request, and sponsors a complete copy with such pages @slow', async () => {
       const { copy } = await filledNode({ pageRows: 1000 })
       const uncut = await copy.readPage(credential, all)
       expect([uncut.value.length, uncut.isCut]).to.deep.equal([35, undefined])
@@ -323,7 +323,7 @@ describe('the local copy', () => {
       expect(received.map(({ image }) => JSON.parse(image))).to.deep.equal(uncut.value)
     })
 
-    it('reports the losses on all pages of the previous copy', async () => {
+    it('reports the losses on all pages of the previous copy @slow', async () => {
       const { copy, write } = await filledNode({ pageRows: 1000 })
       write(...[6, 9, 42, 45, 46].map((n) => create(credential, padded(n))))
       await copy.stop()
@@ -334,7 +334,7 @@ describe('the local copy', () => {
       expect(largestPage).to.be.within(2 ** 20, 1.5 * 2 ** 20)
     })
 
-    it('gives the key filter all keys', async () => {
+    it('gives the key filter all keys @slow', async () => {
       const { copy } = await filledNode({ pageRows: 1000 })
       await copy.stop()
       largestPage = 0
@@ -346,7 +346,7 @@ describe('the local copy', () => {
       expect(largestPage).to.be.within(2 ** 20, 1.5 * 2 ** 20)
     })
 
-    it('scans all rows at startup', async () => {
+    it('scans all rows at startup @slow', async () => {
       const { copy, catalog } = await filledNode({ pageRows: 1000 })
       const uncut = await copy.readPage(credential, all)
       await copy.stop()

@@ -99,7 +99,7 @@ describe('the readers of the local copy', () => {
     expect(Math.max(...sizes)).to.be.below(24 * 2 ** 20)
   })
 
-  it('exit before the copy is replaced, and new readers read its encrypted replacement', async () => {
+  it('exit before the copy is replaced, and new readers read its encrypted replacement @slow', async () => {
     const port = connect()
     await commit(2, [])
     await ask(port, 1)

@@ -55,7 +55,7 @@ function indexOf(rows: readonly Row[]): RouteIndex {
 }
 
 describe('the routes that are converted from Kong 0.8 APIs', () => {
-  it('send each request of an API to the same path of its upstream, and only once the API is deleted', () => {
+  it('send each request of an API to the same path of its upstream, and only once the API is deleted @slow', () => {
     const check = fc.property(apis, name, path, fc.boolean(), (rows, host, path, isFolder) => {
       const uri = isFolder && path !== '/' ? `${path}/` : path
       const router = new Router()

@@ -39,7 +39,7 @@ describe('a sliding window', () => {
     fc.array(fc.oneof({ arbitrary: fc.constant(0), weight: 20 }, upTo(50), upTo(seconds * 1500)), requests)
   const traffic = rules.chain((window) => fc.tuple(fc.constant(window), pausesIn(window.seconds)))
 
-  it('admits a client that sends evenly at its limit, in any phase', () => {
+  it('admits a client that sends evenly at its limit, in any phase @slow', () => {
     const windows = fc.oneof(rules, fc.record({ limit: upTo(3000, 1000), seconds: fc.constant(1) }))
     fc.assert(
       fc.property(windows, fc.oneof(fc.constant(0), upTo(60_000)), (window, startMs) => {

@@ -58,7 +58,7 @@ describe('the estimated memory cost of decoding a message', () => {
     )
   })
 
-  it('handles a million nested groups', () => {
+  it('handles a million nested groups @slow', () => {
     expect(decodingCost(method.input, Buffer.alloc(1_000_000, 0x43))).to.be.above(1_000_000)
   })
 

@@ -73,7 +73,7 @@ describe('the resource limits of Lua', () => {
   })
 
   for (const garbage of ['uncollected', 'collected'])
-    it(`return the pages of ${garbage} garbage, and keep the values and the limit`, function () {
+    it(`return the pages of ${garbage} garbage, and keep the values and the limit @slow`, function () {
       if (!loadLibc()) skipWithout(this, 'glibc')
       const { runtime, context } = new LuaBench({ bounds: { memoryBytes: 64 * 2 ** 20 } })
       const held = runtime.hold({})
@@ -89,7 +89,7 @@ describe('the resource limits of Lua', () => {
       expect(runtime.exhausted).to.equal(false)
     })
 
-  it('still admit a very long string after memory pressure', () => {
+  it('still admit a very long string after memory pressure @slow', () => {
     const { runtime, context } = new LuaBench({ bounds: { memoryBytes: 64 * 2 ** 20 } })
     const measure = runtime.compile('return #(...)', 'code')
     runtime.releaseMemory()

@@ -69,7 +69,7 @@ describe('resty.http', () => {
     ])
   })
 
-  it('rejects a response that is too large to hold', async () => {
+  it('rejects a response that is too large to hold @slow', async () => {
     upstream.answer = (_, response) => response.end(Buffer.alloc(8 * 2 ** 20 + 1))
     expect((await run('return client:request_uri(url)'))[1]).to.include('proxy.held_body_max')
   })

@@ -59,7 +59,7 @@ describe('the rules for retries', () => {
       })
 
   for (const ms of [500, 30_000])
-    it(`serve a burst if the only healthy target takes ${ms} ms`, () => {
+    it(`serve a burst if the only healthy target takes ${ms} ms @slow`, () => {
       const { results } = run([unavailable, unavailable, { ms }], {}, { requests: 400, clients: 200 })
       expect(results).deep.equal({ 200: 400 })
     })
@@ -110,7 +110,7 @@ describe('the rules for retries', () => {
     })
     afterEach(() => service.monitor.stop())
 
-    it('return to the budget as soon as the last healthy target fails', () => {
+    it('return to the budget as soon as the last healthy target fails @slow', () => {
       service.run(50, 1000)
       service.servers[2] = unavailable
       const before = attempts()
@@ -119,7 +119,7 @@ describe('the rules for retries', () => {
       expect(attempts() - before).most(2000 + 600)
     })
 
-    it('find a target that recovers while the budget is used up', () => {
+    it('find a target that recovers while the budget is used up @slow', () => {
       service.servers[2] = unavailable
       service.run(50, 1000)
       service.servers[2] = healthy

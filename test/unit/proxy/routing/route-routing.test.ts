@@ -18,7 +18,7 @@ import { itHolds } from '../../../support/property.ts'
 import { routeId } from '../../../support/proxy/routing.ts'
 
 describe('RouteRouting', () => {
-  it('leaves a request to an API unless the route is more specific, for random pairs', () => {
+  it('leaves a request to an API unless the route is more specific, for random pairs @slow', () => {
     fc.assert(
       fc.property(api, route, request, (api, route, { host, path }) => {
         const { router, tables, routing } = routingOfBoth()

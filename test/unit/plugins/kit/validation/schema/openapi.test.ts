@@ -193,7 +193,7 @@ describe('a discriminator for subclasses that add only optional properties', () 
       expect(found?.rule).to.equal('must be one of the allowed values')
   })
 
-  it('spends few steps on a value that names none of many branches', () => {
+  it('spends few steps on a value that names none of many branches @slow', () => {
     const many = Object.fromEntries(times(100, (i) => [`Breed${i}`, subclasses.Cat]))
     const Body = { items: { anyOf: Object.keys(many).map(component) } }
     const { validate } = inspectBody({ ...inherited({}), ...many, Body })

@@ -176,7 +176,7 @@ describe('SchemaCompiler', () => {
       expect(compile(schema)(1)).not.to.equal(undefined)
     })
 
-    it('follows a long chain of references through properties', () => {
+    it('follows a long chain of references through properties @slow', () => {
       const link = (i: number) => (i < 2000 ? { additionalProperties: { $ref: `#/chain/${i + 1}` } } : false)
       expect(violationOf(compile({ $ref: '#/chain/0', chain: times(2001, link) }), { a: {} })).to.equal(
         'valid',

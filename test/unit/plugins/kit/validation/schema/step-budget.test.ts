@@ -58,7 +58,7 @@ describe('the step budget', () => {
     expect(compile({ pattern: base64, maxLength: 2 ** 20 })('a'.repeat(2 ** 20))).to.equal(undefined)
   })
 
-  it('is enough for a plain body of 200,000 values', () => {
+  it('is enough for a plain body of 200,000 values @slow', () => {
     const item = { type: 'object', required: ['p0'], properties: manyProperties, additionalProperties: false }
     const validate = compile({ items: { $ref: '#/$defs/item' }, $defs: { item } })
     expect(validate(times(40_000, () => ({ p0: 'a', p1: 'b', p2: 'c', p3: 'd' })))).to.equal(undefined)
