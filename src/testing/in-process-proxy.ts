@@ -152,7 +152,8 @@ export class InProcessProxy {
       ...options.outbound,
     })
     const { counters, subjects } = this
-    const defaults = standaloneHost({ logger, clock: pluginClock, random: systemRandom })
+    const { responseCache } = options
+    const defaults = standaloneHost({ logger, clock: pluginClock, random: systemRandom, responseCache })
     this.#logWriter = new LogWriter(defaults)
     const { connectionsMax } = { ...defaultLimits, ...options.limits }
     this.connectionLimit = new ConnectionLimit({
@@ -196,7 +197,6 @@ export class InProcessProxy {
         }),
         caCertificate: (id) => this.routes.authority(id),
         ...options.trust,
-        responseCache: options.responseCache ?? defaults.responseCache,
         invalidate: options.invalidate ?? defaults.invalidate,
         lua: options.lua ?? defaults.lua,
       },

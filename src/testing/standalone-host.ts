@@ -16,12 +16,17 @@ const countedMax = 1000
 
 const responseCacheBytes = 16 * 2 ** 20
 
+interface StandaloneHostOptions extends Pick<NodeHost, 'logger' | 'clock' | 'random'> {
+  readonly responseCache?: SharedCache | undefined
+}
+
 /** Its writer has no store, and its `writeLines` discards the lines. */
 export function standaloneHost({
   logger,
   clock,
   random,
-}: Pick<NodeHost, 'logger' | 'clock' | 'random'>): NodeHost {
+  responseCache = new SharedCache(sharedCacheBuffer(responseCacheBytes)),
+}: StandaloneHostOptions): NodeHost {
   const local = new LocalCounters({ buffer: localCountersBuffer(countedMax), owner: 1, clock, logger })
   const counters = { local, cluster: local }
   const pluginCounters = new PluginCounters()
@@ -36,7 +41,7 @@ export function standaloneHost({
     calls: new CallBudget({ callsMax: Infinity, counters: pluginCounters, logger, clock }),
     memory: unlimitedMemory,
     cacheShare: 1,
-    responseCache: new SharedCache(sharedCacheBuffer(responseCacheBytes)),
+    responseCache,
     logCapture: new LogCapture(clock),
     lua: defaultLuaOptions(),
     validationBudget: 1_000_000,

@@ -159,12 +159,17 @@ export function threadOf(host: NodeHost): LuaThread {
   return holder.thread
 }
 
+/** Most hosts run no Lua, so the shared memory is allocated on first use. */
 export function defaultLuaOptions(): LuaOptions {
+  let sharedMemory: SharedArrayBuffer | undefined
   return {
     isEnabled: true,
     modules: [],
     bounds: defaultBounds,
     heldBytesMax: 8 * 2 ** 20,
-    sharedMemory: sharedDictionaryBuffer(),
+    get sharedMemory() {
+      sharedMemory ??= sharedDictionaryBuffer()
+      return sharedMemory
+    },
   }
 }
