@@ -29,12 +29,14 @@ jobs:
           - release browser identity guides
           - release languages frameworks plugin-servers functions ai tracing monitoring storage node-24.9 node-26
           - release upgrades postgres keys
-          - release outages memory autoscaling zones
+          - release transparency redis config-files commands data-planes
+          - release outages autoscaling zones
+          - release memory
           - release load
           - release jobs consumers
           - release models mutation benchmarks
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
       # The scripts install packages of Debian 12 as root.
       image: node:24-bookworm

@@ -33,7 +33,7 @@ export const essentialPrograms = [
 ]
 
 /** Only `.ci/run` installs these. A part that needs one must get an entry below. */
-export const ciRunPrograms = ['dig', 'gunicorn', 'h2load', 'jq', 'nghttp']
+export const ciRunPrograms = ['dig', 'h2load', 'jq', 'nghttp']
 
 const jdk = ['default-jdk-headless', 'maven']
 
@@ -49,6 +49,8 @@ export const dependencies = {
   chromium: debian('chromium'),
   'chromium-headless-shell': debian('chromium-headless-shell'),
   deck: debian('deck'),
+  'deck-engine': goModule('deck'),
+  django: { provides: ['python:django', 'python:gunicorn'], packages: ['gunicorn', 'python3-django'] },
   dnsmasq: { provides: ['dnsmasq'], packages: ['dnsmasq-base'] },
   'docker-compose': conda('docker-compose', 'docker-compose'),
   'docker-registry': debian('docker-registry', 'skopeo'),
@@ -88,6 +90,7 @@ export const dependencies = {
   nginx: { provides: ['nginx'], packages: ['nginx', 'libnginx-mod-stream'] },
   'node-24.9': { provides: [], install: 'install_node 24.9 24.9.0' },
   'node-26': { provides: [], install: 'install_node 26 26.15.1' },
+  nutcracker: debian('nutcracker'),
   'oauth2-proxy': conda('oauth2-proxy=7.15.1', 'oauth2-proxy'),
   opentelemetry: pip('install_opentelemetry', 'python:opentelemetry'),
   'otlp-receiver': goModule('otlp-receiver'),
@@ -102,6 +105,7 @@ export const dependencies = {
   qemu: { provides: ['qemu-system-x86_64', 'mke2fs'], packages: ['qemu-system-x86', 'e2fsprogs'] },
   rclone: conda('rclone', 'rclone'),
   redis: { provides: ['redis-server', 'redis-cli'], packages: ['redis-server'] },
+  setcap: { provides: ['setcap'], packages: ['libcap2-bin'] },
   slapd: debian('slapd'),
   spin: debian('spin'),
   spring: { provides: ['java'], packages: jdk, install: 'install_spring' },

@@ -43,7 +43,7 @@ describe('the arguments of .ci/release @slow', () => {
       'test/integration/base/standard-stream.test.ts',
       ['node-24.9', 'node-26'],
     ],
-    ['a test file of .ci/run', 'test/clients/page-editing.test.ts', []],
+    ['a test file of .ci/run', 'test/clients/curl.test.ts', []],
     ['a support file that is imported indirectly', 'test/support/programs/keycloak-realm.ts', ['identity']],
     ['a Go module', 'test/clients/programs/pebble/go.mod', ['identity']],
     ['code in the scope of mutation testing', 'src/plugins/shipped/ip-restriction/new.ts', ['mutation']],

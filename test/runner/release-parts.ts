@@ -111,7 +111,7 @@ const parts: Readonly<Record<string, Part>> = {
     needs: ['buildah', 'dnsmasq', 'kubernetes', 'postgresql', 'qemu'],
     files: ['containers/kubelet'],
   },
-  // The Admin UI views that `.ci/run` leaves out, and browsers as proxy clients.
+  // The Admin UI, and browsers as proxy clients.
   browser: {
     sources: [
       'src/admin/ui',
@@ -123,7 +123,6 @@ const parts: Readonly<Record<string, Part>> = {
     ],
     needs: ['chromium', 'chromium-headless-shell', 'nginx'],
     files: ['clients/{page-*,browser,admin-api,compression,openid-connect,client-certificates}'],
-    except: ['clients/page-editing'],
   },
   // Keycloak, oauth2-proxy, OpenLDAP, Authlib, Pebble and Vault.
   identity: {
@@ -232,12 +231,62 @@ const parts: Readonly<Record<string, Part>> = {
     needs: ['prometheus'],
     files: ['clients/prometheus'],
   },
+  // The same traffic through nginx and through Troop, with Django, git, gRPC, WebSockets and slow clients.
+  transparency: {
+    sources: [...bodies, ...http2, 'src/proxy/{inbound,outbound}', 'test/clients/programs/django_app.py'],
+    needs: ['django', 'haproxy', 'nginx', 'python'],
+    files: ['clients/transparency/{transparency,slow-clients}'],
+  },
   // Transparency for tusd, a WebDAV server, boto3 with rclone, and skopeo with a registry. Its sources buffer
   // bodies and handle `Expect`.
   storage: {
     sources: [...bodies, 'src/proxy/{inbound,outbound}', 'test/clients/programs/s3_client.py'],
     needs: ['boto3', 'docker-registry', 'nginx', 'python', 'rclone', 'tusd', 'webdav'],
     files: ['clients/transparency/storage'],
+  },
+  // Limits and token budgets that nodes share in Redis or behind twemproxy, and Lua's Redis client.
+  redis: {
+    sources: [
+      'src/{features/limit-usage,limits/counters,plugins/kit/limits}',
+      'src/plugins/lua/modules/{redis-sessions,resty-redis}.ts',
+      'src/plugins/shipped/{ai-budget,rate-limiting,rate-limiting-advanced,response-ratelimiting}',
+    ],
+    needs: ['nutcracker', 'redis'],
+    files: [
+      'clients/{redis,redis-faults,lua-redis,shared-counts,quota-resets,ai-budget,token-budget/bills}',
+      'system/limits/rate-limiting-advanced',
+    ],
+  },
+  // decK, `troop config`, `troop start --apply` and shadow runs.
+  'config-files': {
+    sources: [
+      'commands/{config,start.ts}',
+      'src/admin/{declarative,kong3}',
+      'src/cli/config',
+      'src/features/{config-files,shadow}',
+    ],
+    needs: ['deck', 'deck-engine', 'wrk'],
+    files: ['clients/deck', 'system/admin/{config,config-traffic,shadow}', 'system/node/start-apply'],
+  },
+  // Commands that manage nodes in the background, also on a terminal and for another user's node.
+  commands: {
+    sources: ['commands', 'src/{bin.ts,cli,node/control}', ...lifecycle],
+    needs: ['setcap'],
+    files: ['system/cli/{cli,first-day,root-restart,terminal}'],
+  },
+  // Features on data planes. `.ci/run` tests their links, their rights and the delivery of writes.
+  'data-planes': {
+    sources: [
+      'commands/hybrid',
+      'src/{catalog/local-copy,hybrid}',
+      'src/features/{cache-invalidation,data-planes,log-level}',
+      'src/node/steps/{control-plane,uplink}.ts',
+      ...keyring,
+    ],
+    needs: [],
+    files: [
+      'system/hybrid/{cache-invalidation,features,keyring,lacking-plugins,log-level,sponsored-start,verify,views}',
+    ],
   },
   // Each older release running alongside this one, and the data from each release.
   upgrades: {
