@@ -183,7 +183,8 @@ describe('TLS transport', () => {
     const a = await start('a')
     const says = [
       Buffer.from('GET / HTTP/1.1\r\n\r\n'),
-      Buffer.from(systemRandom.hex(5000), 'hex'),
+      // Random bytes can start like a longer TLS record, and the server then waits for its end.
+      Buffer.alloc(5000, 0xff),
       encodeFrame({ method: 'transport.hello', params: encodeHello(a.self, 'cluster-1', 1) }, 10_000),
     ]
     for (const bytes of says) {
