@@ -120,6 +120,7 @@ export class EntityWriter extends EntityReader {
     if (!where || (await this.#removeExpired(entity, where)) === 'absent') return null
     let row: Row = {}
     const revise = async (current: Row) => {
+      this.#checkMemory([current])
       const old = await this.load(entity, current)
       this.#precondition(this.show(entity, old))
       if (isPatch) rejectIfSealed(entity.name, current, given.input)

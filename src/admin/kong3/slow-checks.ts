@@ -2,9 +2,12 @@
 // block other writes and Postgres would terminate the idle transaction. A check cannot simply run first,
 // because a PATCH needs the stored row. So when an attempt reaches an unprepared check, it is rolled back,
 // the check runs, and the transaction is retried.
-import { needsScan, type ParseMemory } from '../../base/parsing/parse-memory.ts'
+import { checkMemory, needsScan, type ParseMemory } from '../../base/parsing/parse-memory.ts'
 
 class NotPrepared extends Error {}
+
+/** An attempt reads and validates the row, which leaves this much garbage for each character of the input. */
+const bytesPerRetriedCharacter = 10
 
 /** One instance serves one request. */
 export class SlowChecks {
@@ -33,7 +36,12 @@ export class SlowChecks {
     if (this.#prepared.has(key)) return
     this.#prepared.set(key, prepare)
     // The key contains the input. A small one needs little memory, and must stay writable on a full node.
-    this.#pendingCheck = () => prepare(needsScan(this.#memory, key) ? this.#memory : undefined)
+    const memory = needsScan(this.#memory, key) ? this.#memory : undefined
+    this.#pendingCheck = async () => {
+      await prepare(memory)
+      // The garbage of the check may fill all free memory, so it has to go before the next attempt.
+      checkMemory(memory, bytesPerRetriedCharacter * key.length)
+    }
     throw new NotPrepared()
   }
 }

@@ -8,8 +8,8 @@ import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { isLimited, ParseRejected, unreservedBytesMax } from '../../base/parsing/parse-memory.ts'
 
-/** The measured peak for each byte of a row, plus 10%. */
-const bytesPerRowByte = 11
+/** The measured peak for each byte of a row. The embedded Postgres takes about three quarters of it. */
+const bytesPerRowByte = 14
 
 const step = 'writing the entity'
 
@@ -17,8 +17,9 @@ const step = 'writing the entity'
 const runningWrites = memoize((_memory: object) => new Map<object, number>())
 
 /**
- * Call it right before the statement. The write counts as running until its response has closed.
- * @param rows  the new row, and for an update also the stored one
+ * Call it right before the statement, and in an update also before the stored row is validated. The write
+ * counts as running until its response has closed.
+ * @param rows  the stored row, the new one, or both
  * @throws {ParseRejected}
  */
 export function checkMemoryToWrite(ctx: Context, rows: readonly Row[]): void {
@@ -29,7 +30,7 @@ export function checkMemoryToWrite(ctx: Context, rows: readonly Row[]): void {
   if (bytes > memory.reservableBytes) throw new ParseRejected(bytes, false, step)
 
   const running = runningWrites(memory)
-  // A retried transaction must not count twice.
+  // An earlier check of the same request must not count twice.
   running.delete(res)
   const reservation = memory.reserve(running.values().reduce((sum, other) => sum + other, bytes))
   if (!reservation) throw new ParseRejected(bytes, true, step)

@@ -140,6 +140,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     const { entity, scope } = collection
     const newRow = check(collection, given, { mode: 'replace' })
     const revise = (current: Row) => {
+      checkMemoryToWrite(ctx, [current])
       checkIfMatch(ctx, toReply(entity, current))
       const row = check(collection, given, { mode: 'replace', current })
       checkMemoryToWrite(ctx, [current, row])
@@ -228,6 +229,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
         throw badRequest('Nothing to update: no attributes were specified')
       const { entity, scope } = collection
       const revise = (current: Row) => {
+        checkMemoryToWrite(ctx, [current])
         checkIfMatch(ctx, toReply(entity, current))
         rejectIfSealed(entity.name, current, given.input)
         const row = check(collection, given, { mode: 'patch', current })

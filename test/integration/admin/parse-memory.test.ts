@@ -69,6 +69,14 @@ for (const name of ['the Admin API', "Kong 0.8's Admin API"])
       expect(await send('DELETE', '/consumers/large')).to.equal(204)
     })
 
+    it('does not validate a large entity without the memory for that', async () => {
+      await addConsumer('unchecked', 300_000)
+      const sendInvalid = () => send('PATCH', '/consumers/unchecked', { unknown: 'a' })
+      expect(await sendInvalid()).to.equal(400)
+      memory.freeBytes = 1
+      expect(await sendInvalid()).to.equal(503)
+    })
+
     it('rejects the update of a large entity with 503 while another one needs the free memory', async () => {
       await addConsumer('first', 300_000)
       await addConsumer('second', 300_000)

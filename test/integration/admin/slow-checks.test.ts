@@ -1,7 +1,9 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { record, text } from '../../../src/model/fields.ts'
-import { startGatewayAdminOnPostgres } from '../../support/admin/gateway-admin.ts'
+import { MemoryStore } from '../../../src/testing/memory-store.ts'
+import { startGatewayAdmin, startGatewayAdminOnPostgres } from '../../support/admin/gateway-admin.ts'
+import { fixedMemory } from '../../support/base/fixed-memory.ts'
 import { send } from '../../support/node/node-process.ts'
 
 describe('a plugin that compiles its configuration @slow', () => {
@@ -34,5 +36,32 @@ describe('a plugin that compiles its configuration @slow', () => {
       expect(response.body.config, response.text).to.deep.equal(complete)
       expect(calls[0], method).to.deep.equal([complete, 0])
     }
+  })
+
+  it('does not read a large row again if compiling it has used up the free memory', async () => {
+    const memory = fixedMemory(1e9)
+    const store = new MemoryStore()
+    let freeAfterCompiling = 1e9
+    const compile = async () => {
+      memory.freeBytes = freeAfterCompiling
+      return []
+    }
+    const plugins = [{ name: 'compiled', fields: { config: record({ a: text() }) }, compile }]
+    await using releases = new AsyncDisposableStack()
+    const { origin } = releases.adopt(await startGatewayAdmin({ store, plugins, memory }), (made) =>
+      made.stop(),
+    )
+    const plugin = { name: 'compiled', instance_name: 'one', config: { a: 'a'.repeat(300_000) } }
+    expect((await send('POST', `${origin}/plugins`, plugin)).status).to.equal(201)
+
+    let transactions = 0
+    const write = store.write.bind(store)
+    store.write = (...call) => {
+      transactions++
+      return write(...call)
+    }
+    freeAfterCompiling = 1
+    const { status } = await send('PATCH', `${origin}/plugins/one`, { tags: ['edited'] })
+    expect({ status, transactions }).to.deep.equal({ status: 503, transactions: 1 })
   })
 })
