@@ -22,7 +22,7 @@ import { codeOf } from '../../../src/base/errors.ts'
 import { type LogFields, type Logger, silentLogger } from '../../../src/base/logs/logger.ts'
 import { lockHolder } from '../../../src/base/os/container-lock.ts'
 import { PidLockFile } from '../../../src/base/os/pid-lock-file.ts'
-import { isRunning } from '../../../src/base/os/process.ts'
+import { anonymousBytesOf, isRunning } from '../../../src/base/os/process.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../../src/datastore/postgres/embedded/embedded.ts'
 import { serverAccount } from '../../../src/datastore/postgres/embedded/embedded-account.ts'
@@ -153,6 +153,17 @@ describe('embedded Postgres', () => {
       ])
       await server.stop()
     }
+  })
+
+  it('returns the memory that a session has used for large values @slow', async function () {
+    if (process.platform !== 'linux') this.skip()
+    await using releases = new AsyncDisposableStack()
+    const client = releases.adopt(new pg.Client(await user().start()), (one) => one.end())
+    await client.connect()
+    const [{ pid }] = (await client.query('select pg_backend_pid() as pid')).rows
+    const idleBytes = anonymousBytesOf(pid) as number
+    for (const megabytes of [20, 5, 5]) await client.query(`select length(repeat('a', ${megabytes}000000))`)
+    expect(anonymousBytesOf(pid)).to.be.below(idleBytes + 3e6)
   })
 
   it('listens only on the loopback address', async () => {

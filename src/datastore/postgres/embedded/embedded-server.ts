@@ -81,6 +81,12 @@ const defaultSettings = {
   [lockMarkerSetting]: 'on',
 }
 
+/**
+ * glibc raises these thresholds after each large block, so a session would keep up to 30 MB after it has
+ * written a large row. See mallopt(3).
+ */
+const allocatorVariables = { MALLOC_MMAP_THRESHOLD_: `${2 ** 20}`, MALLOC_TRIM_THRESHOLD_: `${2 ** 20}` }
+
 /** initdb takes 1 to 5 s, and longer only on a blocked disk. */
 const initialiseLimitMs = 120_000
 /** A start after a crash can replay up to 1 GB of WAL. */
@@ -341,7 +347,7 @@ export class EmbeddedServer {
       '--options',
       [...settings, `-p ${port}`].join(' '),
     ]
-    const started = this.#run('pg_ctl', startLimitMs, args, { lock })
+    const started = this.#run('pg_ctl', startLimitMs, args, { lock, variables: allocatorVariables })
     try {
       await this.#killIfAborted(started, signal)
     } catch (cause) {
