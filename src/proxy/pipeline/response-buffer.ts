@@ -11,6 +11,11 @@ import type { BodyHolder } from '../http/request.ts'
  */
 const bytesPerTickMax = 48 * 1024
 
+export interface BufferOwner extends BodyHolder {
+  /** Becomes false under memory pressure. */
+  readonly buffersResponse: boolean
+}
+
 export interface ClientSink {
   /** Returns false to pause until `ResponseBuffer.onDrain`. */
   write(chunk: Uint8Array, isOwned: boolean): boolean
@@ -25,6 +30,7 @@ export class ResponseBuffer implements Intake {
   readonly declaredBytes = 0
   readonly memoryBytesMax = writeBytes
   ownsChunks = true
+  readonly #owner: BufferOwner
   readonly #store: BodyStore
   readonly #sink: ClientSink
   #client: 'ready' | 'blocked' | 'awaits-disk' | 'closed' = 'blocked'
@@ -36,8 +42,9 @@ export class ResponseBuffer implements Intake {
   #bytesThisTick = 0
   #onEmpty: (() => void) | undefined
 
-  constructor(holder: BodyHolder, sink: ClientSink) {
-    this.#store = new BodyStore(holder)
+  constructor(owner: BufferOwner, sink: ClientSink) {
+    this.#owner = owner
+    this.#store = new BodyStore(owner)
     this.#sink = sink
   }
 
@@ -46,19 +53,28 @@ export class ResponseBuffer implements Intake {
     return this.#client === 'ready' && this.#store.bytes === 0
   }
 
+  /**
+   * Under memory pressure, the source waits until the client has caught up. Otherwise each of thousands of
+   * buffers would hold one more chunk, for which it then finds no space.
+   */
+  get #acceptsMore(): boolean {
+    if (this.#storeState !== 'free') return false
+    return this.isPassing || (this.#bytesThisTick < bytesPerTickMax && this.#owner.buffersResponse)
+  }
+
   /** Returns false to pause until `ClientSink.resume`. */
   write(chunk: Uint8Array, isOwned: boolean): boolean {
     if (this.#client === 'closed' || chunk.length === 0) return true
     if (this.isPassing) {
       this.#send(chunk, isOwned)
-      return true
+      return this.isPassing || this.#owner.buffersResponse
     }
     this.ownsChunks &&= isOwned
     this.#store.add(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length))
     if (this.#storeState === 'free') this.#store.findSpace(this)
     if (this.#bytesThisTick === 0) void yieldToEventLoop().then(() => this.#onNextTick())
     this.#bytesThisTick += chunk.length
-    return this.#storeState === 'free' && this.#bytesThisTick < bytesPerTickMax
+    return this.#acceptsMore
   }
 
   /** Calls `onEmpty` once the sink has taken all bytes. */
@@ -117,8 +133,7 @@ export class ResponseBuffer implements Intake {
       if (this.#onEmpty && this.isPassing) {
         this.destroy()
         this.#onEmpty()
-      } else if (this.#storeState === 'free' && (this.#bytesThisTick < bytesPerTickMax || this.isPassing))
-        this.#sink.resume()
+      } else if (this.#acceptsMore) this.#sink.resume()
     } catch (error) {
       this.#sink.onError(error)
     }

@@ -26,10 +26,12 @@ class Download {
   sent = 0
   received = 0
   isPaused = false
+  buffersResponse = true
+  readonly #budget: BodyBudget
 
   constructor(budget: BodyBudget) {
-    const holder = { holdBody: () => new BodyAccount(budget, 'a').hold() }
-    this.buffer = new ResponseBuffer(holder, {
+    this.#budget = budget
+    this.buffer = new ResponseBuffer(this, {
       write: (chunk, isOwned) => {
         if (!body.subarray(this.received, this.received + chunk.length).equals(chunk))
           this.faults.push(this.received)
@@ -42,6 +44,10 @@ class Download {
       },
       onError: (error) => this.faults.push(error),
     })
+  }
+
+  holdBody() {
+    return new BodyAccount(this.#budget, 'a').hold()
   }
 
   send(bytes: number): void {
@@ -82,10 +88,27 @@ describe('the buffer of a response', () => {
     }
   })
 
+  it('stops reading ahead of its client under memory pressure, and starts again afterwards', async () => {
+    const download = new Download(budgetOf(0))
+    const blocksAheadAfter = async (drains: number) => {
+      for (let i = 0; i < drains; i++) {
+        download.buffer.onDrain()
+        await download.fill()
+      }
+      return (download.sent - download.received) / blockBytes
+    }
+    await download.fill()
+    download.buffersResponse = false
+    expect([await blocksAheadAfter(7), await blocksAheadAfter(20)]).deep.equal([10, 0])
+    download.buffersResponse = true
+    expect(await blocksAheadAfter(1)).equal(17)
+    expect([download.received / blockBytes, download.faults]).deep.equal([28, []])
+  })
+
   it('keeps all bytes in order, whenever they come and go and the disk fails @slow', async () => {
     const step = fc.oneof(
       fc.constantFrom(1, 5000, 40_000, blockBytes, 100_000),
-      fc.constantFrom('drain', 'turn', 'fault'),
+      fc.constantFrom('drain', 'turn', 'fault', 'pressure'),
       fc.constantFrom('drain', 'ticks'),
     )
     const steps = fc.array(step, { maxLength: 80, size: 'max' })
@@ -97,6 +120,7 @@ describe('the buffer of a response', () => {
         if (typeof step === 'number') download.send(step)
         else if (step === 'drain') download.buffer.onDrain()
         else if (step === 'fault') file.fault = file.fault ? undefined : 'ENOSPC'
+        else if (step === 'pressure') download.buffersResponse = !download.buffersResponse
         else if (step === 'turn') await yieldToEventLoop()
         else for (let i = 0; i < 4; i++) await Promise.resolve()
       }
