@@ -8,14 +8,16 @@ export function tracingCollections(...flags: readonly string[]): string[] {
 }
 
 /**
- * Returns the bytes that the node's only worker has promoted during `work`.
+ * Returns the bytes that the node's only worker has promoted during `work`. Full collections are left out,
+ * since one of them also promotes the requests that were open at any time while it was marking.
  * @throws {Error} if no thread has collected its garbage
  */
 export async function promotedDuring(node: NodeProcess, work: () => Promise<unknown>): Promise<number> {
   const from = node.output.length
   await work()
   // Newer versions of V8 print JSON in place of `name=value`.
-  const collections = node.output.slice(from).matchAll(/^\[(\d+:\w+).*\bpromoted(?:=|": ?)(\d+)/gm)
+  const youngCollection = /^\[(\d+:\w+).*\bgc(?:=|": ?")s\b.*\bpromoted(?:=|": ?)(\d+)/gm
+  const collections = node.output.slice(from).matchAll(youngCollection)
   const threads = [...Map.groupBy(collections, ([, isolate]) => isolate).values()]
   // The worker collects far more often than the other threads.
   const [worker] = threads.sort((a, b) => b.length - a.length)
