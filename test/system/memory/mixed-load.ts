@@ -41,8 +41,11 @@ const tickMs = 100
 /** This many stalled transfers begin between two probes. They take about a second of CPU time. */
 const stalledPerTurn = 100
 /** A node that does not respond cannot hold up the load for longer than this in each round. */
-const turnMsMax = 3000
-/** Each probe has its own connection, so that they are likely to reach every worker. */
+const turnMsMax = 10_000
+/**
+ * Each probe opens a connection. So they are likely to reach every worker, and they wait behind the
+ * connections that a worker has yet to accept.
+ */
 const probesPerTurn = 3
 /** This many stalled transfers begin for each passing one. */
 const stalledPerPassing = 4
@@ -202,7 +205,7 @@ export class MixedLoad {
   /** Keeps the load from outrunning the CPU of a busy machine, which would make every rejection late. */
   #awaitTurn(): Promise<unknown> {
     const probes = Array.from({ length: probesPerTurn }, () =>
-      transfer(this.#probeClients, smallRequest('keep-alive')),
+      transfer(this.#probeClients, smallRequest('http')),
     )
     return Promise.race([Promise.all(probes), setTimeout(turnMsMax)])
   }
