@@ -22,7 +22,7 @@ import { Fault, RecordFaults } from './fault.ts'
 import { resolveReferences } from './reference-resolution.ts'
 import type { References } from './references.ts'
 import { convertForm, fillRow, type Generate, mergeRow, valuesBehindPlaceholders } from './row.ts'
-import type { Entity, Field, Fields, Shape } from './schema.ts'
+import type { Entity, Field, Fields, RequirePrepared, Shape } from './schema.ts'
 import { SecretHasher } from './secrets/secret-hasher.ts'
 import type { StreamRole } from './stream-plugins.ts'
 
@@ -38,6 +38,8 @@ export interface Write {
   readonly replaced?: Row
   /** True for a row that Kong has stored. If it has expired since then, it only gets a warning. */
   readonly isImported?: boolean
+  /** Without it, slow checks run directly, and without a memory limit. */
+  readonly requirePrepared?: RequirePrepared
 }
 
 export type Prepared =
@@ -124,7 +126,7 @@ export class GatewayModel {
    */
   async prepare(
     entity: Entity,
-    { input, isForm, old, replaced, isImported }: Write,
+    { input, isForm, old, replaced, isImported, requirePrepared }: Write,
     references?: References,
   ): Promise<Prepared> {
     const expanded = entity.expand?.(input) ?? input
@@ -149,7 +151,7 @@ export class GatewayModel {
     const nowMs = this.#options.clock.now()
     const violations =
       checkRecord(shape, row, { isUpdate: old !== undefined, ...(!isImported && { nowMs }) }) ??
-      (await entity.checkOthers?.(given, references, old ?? replaced, row))
+      (await entity.checkOthers?.(given, references, old ?? replaced, row, requirePrepared))
     if (violations) return { kind: 'invalid', faults: violations }
     const downgraded = this.#downgrade(entity, row)
     const stored = {

@@ -2,6 +2,7 @@
 // as in Kong's schema documents, so a document is simply its table as JSON, without functions, formats and
 // custom errors (`Fault`).
 import type { Json, JsonObject, Row } from '../base/json.ts'
+import type { ParseMemory } from '../base/parsing/parse-memory.ts'
 import type { Random } from '../base/random.ts'
 import type { Fault, Faults, RecordFaults } from './fault.ts'
 import type { PluginTraits } from './plugin-traits.ts'
@@ -275,6 +276,7 @@ export interface Entity extends Shape {
     references: References | undefined,
     stored: Row | undefined,
     complete: Row,
+    requirePrepared?: RequirePrepared,
   ) => Promise<RecordFaults | undefined>
   /** Returns the warnings about a valid row that no single field can detect. */
   readonly warnOfOthers?: (
@@ -326,3 +328,9 @@ export interface Variants {
   /** @returns  the complete shape, or why there is none for `value` */
   shapeOf(value: Json): Shape | Fault
 }
+
+/**
+ * Aborts a validation by throwing, unless `prepare` has run for this key. The validation is then retried
+ * after `prepare`, which must make the slow check that follows this call quick.
+ */
+export type RequirePrepared = (key: string, prepare: (memory: ParseMemory) => Promise<unknown>) => void

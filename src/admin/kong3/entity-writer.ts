@@ -37,7 +37,7 @@ const maxTtl = 100_000_000
 export class EntityWriter extends EntityReader {
   /** Warnings about the rows that were written. */
   readonly warnings: Warning[] = []
-  readonly requirePrepared: References['requirePrepared']
+  readonly #slowChecks: SlowChecks
   readonly #rows: StoreTransaction
   readonly #precondition: Precondition
   readonly #checkMemory: (rows: readonly Row[]) => void
@@ -50,7 +50,7 @@ export class EntityWriter extends EntityReader {
     checkMemory: (rows: readonly Row[]) => void,
   ) {
     super(rows, context)
-    this.requirePrepared = slowChecks.require
+    this.#slowChecks = slowChecks
     this.#rows = rows
     this.#precondition = precondition
     this.#checkMemory = checkMemory
@@ -184,6 +184,7 @@ export class EntityWriter extends EntityReader {
     const write = {
       input: parent ? { ...input, [parent.field]: { id: parent.id } } : input,
       isForm,
+      requirePrepared: this.#slowChecks.require,
       ...before,
     }
     const { row, warnings } = await prepareWrite(this.context.model, entity, write, this)

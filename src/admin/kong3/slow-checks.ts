@@ -1,8 +1,9 @@
 // Keeps slow checks, such as compiling an OpenAPI document, out of a write's transaction, where they would
 // block other writes and Postgres would terminate the idle transaction. A check cannot simply run first,
 // because a PATCH needs the stored row. So when an attempt reaches an unprepared check, it is rolled back,
-// the check runs, and the transaction is retried.
+// the check runs within the memory budget, and the transaction is retried.
 import { checkMemory, needsScan, type ParseMemory } from '../../base/parsing/parse-memory.ts'
+import type { RequirePrepared } from '../../model/schema.ts'
 
 class NotPrepared extends Error {}
 
@@ -31,8 +32,7 @@ export class SlowChecks {
       }
   }
 
-  /** See `References`. */
-  readonly require = (key: string, prepare: (memory: ParseMemory) => Promise<unknown>): void => {
+  readonly require: RequirePrepared = (key, prepare) => {
     if (this.#prepared.has(key)) return
     this.#prepared.set(key, prepare)
     // The key contains the input. A small one needs little memory, and must stay writable on a full node.

@@ -3,7 +3,7 @@ import type { ParseMemory } from '../../base/parsing/parse-memory.ts'
 import { Fault, RecordFaults } from '../fault.ts'
 import type { PluginTraits } from '../plugin-traits.ts'
 import type { References } from '../references.ts'
-import type { Downgrade, Entity, Fields, Shape } from '../schema.ts'
+import type { Downgrade, Entity, Fields, RequirePrepared, Shape } from '../schema.ts'
 import {
   concernsRequests,
   failsOnStreams,
@@ -70,12 +70,10 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
     const issues = await byName.get(name)?.checkFiles?.(config)
     return issues && RecordFaults.of({ config: issues })
   }
-  const compile = async ({ name, enabled, config }: Row, references?: References) => {
+  const compile = async ({ name, enabled, config }: Row, requirePrepared?: RequirePrepared) => {
     const type = byName.get(name)
     if (enabled === false || !isObject(config) || !type?.compile) return []
-    references?.requirePrepared?.(JSON.stringify([name, config]), async (memory) =>
-      type.compile?.(config, memory),
-    )
+    requirePrepared?.(JSON.stringify([name, config]), async (memory) => type.compile?.(config, memory))
     return type.compile(config)
   }
   return {
@@ -95,10 +93,10 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
       names: types.map(({ name }) => name),
       shapeOf: (value) => shapes.get(value) ?? new Fault('plugin-name', value),
     },
-    checkOthers: async (given, references, _stored, row) =>
+    checkOthers: async (given, references, _stored, row, requirePrepared) =>
       (await checkProtocols(given, references)) ??
       (await checkFiles(given)) ??
-      errorOf(await compile(row, references)),
+      errorOf(await compile(row, requirePrepared)),
     async warnOfOthers(row, references) {
       const role = byName.get(row.name)?.streams
       const messages = [warnOfRequests(row, role), references && (await warnOfStreams(row, role, references))]

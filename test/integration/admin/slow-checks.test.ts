@@ -64,4 +64,26 @@ describe('a plugin that compiles its configuration @slow', () => {
     const { status } = await send('PATCH', `${origin}/plugins/one`, { tags: ['edited'] })
     expect({ status, transactions }).to.deep.equal({ status: 503, transactions: 1 })
   })
+
+  it('gets the memory budget for a large configuration, also if that is only validated', async () => {
+    const memory = fixedMemory(1e9)
+    let budgets: unknown[] = []
+    const compile = async (_config: JsonObject, budget: unknown) => {
+      budgets.push(budget)
+      return []
+    }
+    const plugins = [{ name: 'compiled', fields: { config: record({ a: text() }) }, compile }]
+    await using releases = new AsyncDisposableStack()
+    const starting = startGatewayAdmin({ store: new MemoryStore(), plugins, memory })
+    const { origin } = releases.adopt(await starting, (made) => made.stop())
+    for (const [path, status] of [
+      ['/schemas/plugins/validate', 200],
+      ['/plugins', 201],
+    ] as const) {
+      budgets = []
+      const plugin = { name: 'compiled', config: { a: 'a'.repeat(300_000) } }
+      expect((await send('POST', origin + path, plugin)).status).to.equal(status)
+      expect(budgets[0], path).to.equal(memory)
+    }
+  })
 })

@@ -136,6 +136,21 @@ for (const size of sizes.filter(({ limitMb }) => limitMb === 256))
       await node.expectUnharmed()
     })
 
+    it('stays clear of the limit while it validates the largest documents beside a loaded one', async () => {
+      const api_spec = documents['2 MiB of JSON'] as string
+      await node.add('/routes/api/plugins', { name: 'oas-validation', config: { api_spec } })
+      await sendAlone('the first request', smallCall)
+      const validate = async (document: string) => {
+        const plugin = { name: 'oas-validation', config: { api_spec: document.replace('3.0.3', '3.0.4') } }
+        const { status, text } = await node.process.askGateway('POST', '/schemas/plugins/validate', plugin)
+        if (status !== 200) expect(text).to.include('more than is free now')
+        return status
+      }
+      await endStep(`validations (${await Promise.all(Object.values(documents).map(validate))})`)
+      expect((await node.peakUse()).unreclaimable).to.be.below(node.group.limitBytes - kernelBytes)
+      await node.expectUnharmed()
+    })
+
     for (const format of Object.keys(formats))
       it(`survives expensive bodies, an edit and a restart with ${format}`, async () => {
         const crowd = Object.values(calls)

@@ -16,6 +16,7 @@ import { prepareWrite } from '../entity-writer.ts'
 import { formHintsOf } from '../form-hints.ts'
 import { readInput } from '../input.ts'
 import { rejectWith } from '../rejections.ts'
+import { SlowChecks } from '../slow-checks.ts'
 
 export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]): readonly AdminOperation[] {
   // Literal paths come first, so that /schemas/plugins/validate is not read as a plugin called validate.
@@ -36,7 +37,9 @@ export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]
         const name = ctx.params.entity as string
         const entity = model.entities.get(name) ?? rejectUnknown('entity', name)
         requireRight(ctx, rightToWrite(entity))
-        await prepareWrite(model, entity, await readInput(ctx))
+        const slowChecks = new SlowChecks(ctx.parseMemory)
+        const write = { ...(await readInput(ctx)), requirePrepared: slowChecks.require }
+        await slowChecks.around(() => prepareWrite(model, entity, write))
         send(ctx, 200, { message: 'schema validation successful' })
       },
     },
