@@ -36,6 +36,8 @@ export interface Stage {
 const fittingTransfers = 1200
 /** The load levels, as multiples of `fittingTransfers`. */
 const levels = [0.25, 1, 2, 4, 7, 10]
+/** A slow node slows the load down, but must not escape it that way. */
+const reachedLevelMin = 2
 const stepMs = 3000
 const tickMs = 100
 /** This many stalled transfers begin between two probes. They take about a second of CPU time. */
@@ -85,6 +87,7 @@ export class MixedLoad {
   #inFlight: readonly DrawnTransfer[] = []
   #level = 0
   #count = 0
+  #stalled = 0
   #riseMs = 0
   #releasedMs: number | undefined
 
@@ -101,8 +104,12 @@ export class MixedLoad {
     return [
       ...steps,
       `jobs: ${listOf(this.#jobEnds)}; scrapes: ${this.#scrapes}`,
-      `the load rose for ${Math.round(this.#riseMs / 1000)} s`,
+      `the load rose to ${this.#reachedLevel.toFixed(1)}x in ${Math.round(this.#riseMs / 1000)} s`,
     ]
+  }
+
+  get #reachedLevel(): number {
+    return this.#stalled / fittingTransfers / loadShare
   }
 
   /** Describes the transfers that were open when the node was killed, at the peak, or that hang. */
@@ -141,6 +148,8 @@ export class MixedLoad {
         .finally(() => rising.abort())
         .then(() => this.#drain()),
     ])
+    if (this.#reachedLevel < reachedLevelMin)
+      this.#addFault('the node took too little load', `${this.#stalled} stalled transfers`)
   }
 
   async #runJobs(signal: AbortSignal): Promise<void> {
@@ -176,7 +185,6 @@ export class MixedLoad {
 
   async #rise(): Promise<void> {
     const startMs = performance.now()
-    let stalled = 0
     let previousTurn: Promise<unknown> | undefined
     for (const level of levels) {
       const before = this.#level
@@ -185,10 +193,10 @@ export class MixedLoad {
       for (let ms = tickMs; ms <= stepMs; ms += tickMs) {
         const tickEnded = setTimeout(tickMs)
         const due = (before + ((level - before) * ms) / stepMs) * fittingTransfers * loadShare
-        for (; stalled < due; stalled++) {
+        for (; this.#stalled < due; this.#stalled++) {
           this.#start(pick(this.#random, stalledPaces))
-          if (stalled % stalledPerPassing === 0) this.#start(pick(this.#random, passingPaces))
-          if (stalled % stalledPerTurn > 0) continue
+          if (this.#stalled % stalledPerPassing === 0) this.#start(pick(this.#random, passingPaces))
+          if (this.#stalled % stalledPerTurn > 0) continue
           // The node works on one batch while the next one is sent.
           await previousTurn
           previousTurn = this.#awaitTurn()
