@@ -22,6 +22,7 @@ import { JsonStreams } from './json-streams.ts'
 import { loggedPath } from './logged-path.ts'
 import { send } from './reply.ts'
 import { requireRight } from './rights.ts'
+import type { Information } from './routes/information.ts'
 
 export interface OpenServerOptions extends Pick<AccessControlOptions, 'logger' | 'clock' | 'hasSignIn'> {
   /** Troop's version, e.g. `0.1.0`. */
@@ -29,7 +30,10 @@ export interface OpenServerOptions extends Pick<AccessControlOptions, 'logger' |
   readonly random: Random
 }
 
-export interface AdminServerOptions extends OpenServerOptions, AccessControlOptions {
+export interface AdminServerOptions
+  extends OpenServerOptions,
+    AccessControlOptions,
+    Pick<Information, 'configuration'> {
   /** Throws while the node does not accept writes. */
   readonly requireWritable: () => Promise<void>
   /** Bodies are parsed within this budget. */
@@ -44,6 +48,7 @@ export interface AdminServerOptions extends OpenServerOptions, AccessControlOpti
 export function createAdminServer(options: AdminServerOptions, open: readonly Middleware[] = []): Koa {
   const app = createOpenServer(options)
   app.context.parseMemory = options.memory
+  app.context.hasEmbeddedPostgres = options.configuration.database === undefined
   // Metrics have streams of their own, so that they never wait for a response that waits for Postgres.
   app.context.jsonStreams = new JsonStreams(options)
   for (const middleware of open) app.use(middleware)

@@ -8,8 +8,8 @@ import type { Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { isLimited, ParseRejected, unreservedBytesMax } from '../../base/parsing/parse-memory.ts'
 
-/** The measured peak for each byte of a row. The embedded Postgres takes about three quarters of it. */
-const bytesPerRowByte = 14
+/** The measured peak for each byte of a row. The embedded Postgres shares the node's memory limit. */
+const bytesPerRowByte = { embedded: 14, external: 9 }
 
 const step = 'writing the entity'
 
@@ -23,9 +23,10 @@ const runningWrites = memoize((_memory: object) => new Map<object, number>())
  * @throws {ParseRejected}
  */
 export function checkMemoryToWrite(ctx: Context, rows: readonly Row[]): void {
-  const { parseMemory: memory, res } = ctx
+  const { parseMemory: memory, hasEmbeddedPostgres, res } = ctx
   if (!isLimited(memory)) return
-  const bytes = bytesPerRowByte * Buffer.byteLength(JSON.stringify(rows))
+  const factor = hasEmbeddedPostgres ? bytesPerRowByte.embedded : bytesPerRowByte.external
+  const bytes = factor * Buffer.byteLength(JSON.stringify(rows))
   if (bytes <= unreservedBytesMax) return
   if (bytes > memory.reservableBytes) throw new ParseRejected(bytes, false, step)
 

@@ -1,5 +1,6 @@
 // Both Admin APIs reject a body that does not fit into memory, before they parse it.
 import { expect } from 'chai'
+import type { JsonObject } from '../../../src/base/json.ts'
 import { gatewayTables } from '../../../src/model/stored.ts'
 import { consumer } from '../../../src/model/tables/consumer.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
@@ -19,17 +20,19 @@ for (const name of ['the Admin API', "Kong 0.8's Admin API"])
   describe(`${name} with little memory`, () => {
     const memory = fixedMemory(1e9)
     const store = new MemoryStore()
+    const start = (configuration: JsonObject) =>
+      name.includes('0.8')
+        ? startAdmin(store, { memory, configuration })
+        : startGatewayAdmin({ store, plugins: [], memory, configuration })
     let admin: { readonly origin: string; stop(): Promise<void> }
     before(async () => {
-      admin = await (name.includes('0.8')
-        ? startAdmin(store, { memory })
-        : startGatewayAdmin({ store, plugins: [], memory }))
+      admin = await start({})
     })
     after(() => admin?.stop())
 
-    async function send(method: string, path: string, body?: object): Promise<number> {
+    async function send(method: string, path: string, body?: object, { origin } = admin): Promise<number> {
       const request = { method, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) }
-      return (await fetch(admin.origin + path, request)).status
+      return (await fetch(origin + path, request)).status
     }
 
     async function addConsumer(username: string, length: number): Promise<void> {
@@ -67,6 +70,21 @@ for (const name of ['the Admin API', "Kong 0.8's Admin API"])
       expect(await send('PATCH', '/consumers/large', { username: 'larger' })).to.equal(503)
       expect(await send('PATCH', '/consumers/small', { username: 'smaller' })).to.equal(200)
       expect(await send('DELETE', '/consumers/large')).to.equal(204)
+    })
+
+    it('needs less free memory for an update if Postgres runs outside the memory limit', async () => {
+      await using releases = new AsyncDisposableStack()
+      const withPostgres = releases.adopt(await start({ database: 'postgres' }), (made) => made.stop())
+      await addConsumer('external', 300_000)
+      const updateWithin = (freeBytes: number, through: typeof admin) => {
+        memory.freeBytes = freeBytes
+        return send('PATCH', '/consumers/external', { username: 'external' }, through)
+      }
+      expect([
+        await updateWithin(6e6, admin),
+        await updateWithin(6e6, withPostgres),
+        await updateWithin(5e6, withPostgres),
+      ]).to.deep.equal([503, 200, 503])
     })
 
     it('does not validate a large entity without the memory for that', async () => {
