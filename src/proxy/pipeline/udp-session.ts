@@ -151,7 +151,7 @@ export class UdpSession implements UdpReceiver {
 
   #accept(datagram: Buffer, isReply: boolean): void {
     const waiting = this.#waiting
-    if (!waiting && this.#isAdmitted()) this.#forward(datagram, isReply)
+    if (!waiting && this.#isAdmitted(isReply)) this.#forward(datagram, isReply)
     else if (!waiting) {
       this.#waiting = [{ datagram, isReply }]
       this.#admit(this.#waiting).catch((error) => this.#onError(error))
@@ -159,17 +159,22 @@ export class UdpSession implements UdpReceiver {
     else this.onDropped()
   }
 
-  #isAdmitted(): boolean {
+  #isAdmitted(isReply: boolean): boolean {
     try {
-      return this.#revision === this.#deps.revision() && this.#hasTarget()
+      return this.#revision === this.#deps.revision() && this.#hasTarget(isReply)
     } catch {
       // `#admit` gets the same error, and ends the session.
       return false
     }
   }
 
-  #hasTarget(): boolean {
-    return this.#attempt?.isTargetUnavailable === false && this.#isBalanced === this.#hasUpstream()
+  /**
+   * Without an upstream, only DNS takes a target away. That must not cost a reply, since the request itself
+   * starts the lookup, which may well be faster than the service.
+   */
+  #hasTarget(isReply: boolean): boolean {
+    if (!this.#attempt || this.#isBalanced !== this.#hasUpstream()) return false
+    return (isReply && !this.#isBalanced) || !this.#attempt.isTargetUnavailable
   }
 
   #hasUpstream(): boolean {
@@ -183,7 +188,7 @@ export class UdpSession implements UdpReceiver {
       const revision = this.#deps.revision()
       if (revision !== this.#revision) await this.#judge(revision)
       else if (!this.#attempt) await this.#connect()
-      else if (!this.#hasTarget()) this.#replace()
+      else if (!this.#hasTarget(waiting.every(({ isReply }) => isReply))) this.#replace()
       else {
         this.#waiting = undefined
         for (const { datagram, isReply } of waiting) this.#forward(datagram, isReply)
