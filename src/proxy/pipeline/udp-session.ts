@@ -242,8 +242,10 @@ export class UdpSession implements UdpReceiver {
   #forward(datagram: Buffer, isReply: boolean): void {
     const attempt = this.#attempt as UdpAttempt
     if (this.#isEnded) return void this.onDropped()
-    this.#activeAt = this.#deps.clock.monotonic()
-    attempt.onActivity(this.#activeAt, this.#timeoutMs)
+    const now = this.#deps.clock.monotonic()
+    // An address that DNS has dropped must not keep the session alive.
+    if (!attempt.isTargetUnavailable) this.#activeAt = now
+    attempt.onActivity(now, this.#timeoutMs)
     const isSent = isReply ? this.#port.reply(datagram, this.#sender) : attempt.send(datagram)
     const bytes = isReply ? this.#clientBytes : this.#upstreamBytes
     if (isSent) bytes.sent += datagram.length

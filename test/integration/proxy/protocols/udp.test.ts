@@ -350,15 +350,13 @@ describe('a route for udp', () => {
     expect([moved.received.length, count('udpDropped')]).to.deep.equal([1, 0])
   })
 
-  for (const [when, changesConfiguration] of [
-    ['', false],
-    [', also after a change of the configuration', true],
-  ] as const)
-    it(`forwards the reply from an address that DNS has dropped since the request${when}`, async () => {
+  describe('whose address DNS has dropped since the request', () => {
+    let slow: UdpPeer
+    beforeEach(async () => {
       const dns = await new DnsServer().start()
       resources.defer(() => void dns.stop())
       const resolveTo = (address: string) => dns.names.set('a.test', { addresses: [address], ttlSeconds: 1 })
-      const slow = await openClient()
+      slow = await openClient()
       resources.use(await UdpPeer.open('127.0.0.2', () => 'moved', slow.port))
       const resolver = new HostResolver({
         clock,
@@ -367,20 +365,38 @@ describe('a route for udp', () => {
         staleMs: 0,
       })
       await start({ outbound: { resolver } })
-      addRoute({ host: 'a.test', port: slow.port })
+      addRoute({ host: 'a.test', port: slow.port, read_timeout: 8000, write_timeout: 8000 })
       resolveTo(host)
       await client.send('x', port)
       await slow.first(1)
       resolveTo('127.0.0.2')
       clock.advance(5000)
       expect(await (await openClient()).ask('x', port)).to.equal('moved')
-      if (changesConfiguration) addRoute({}, { destinations: [{ port: 1 }] })
+    })
 
+    async function expectReply(): Promise<void> {
       await slow.send('late', sourcePorts(slow)[0] as number)
       await until(() => client.received.length + count('udpDropped') > 0)
       expect(client.received).to.deep.equal(['late'])
+    }
+
+    it("forwards the reply, and moves the session at the client's next datagram", async () => {
+      await expectReply()
       expect([await client.ask('x', port), slow.received]).to.deep.equal(['moved', ['x']])
     })
+
+    it('forwards the reply after a change that does not concern the session', async () => {
+      addRoute({}, { destinations: [{ port: 1 }] })
+      await expectReply()
+    })
+
+    it('does not let replies keep the session from its timeout', async () => {
+      await expectReply()
+      expect(count('udpSessions')).to.equal(2)
+      clock.advance(3000)
+      expect(count('udpSessions')).to.equal(1)
+    })
+  })
 
   it('ends a session whose service has no open port, without a retry or a reserved source port', async () => {
     await start()
