@@ -112,7 +112,8 @@ describe('a route for udp on a data plane', () => {
   })
 
   it('forwards no datagram of busy clients once a write that denies them or deletes their route has returned', async () => {
-    const idleSessions = await metric('troop_udp_sessions')
+    // This ends the sessions of earlier tests.
+    await reload(dataPlane)
     for (let round = 0; round < 12; round++) {
       const ip = `127.0.0.${10 + round}`
       await write('PUT', '/services/s/routes/r', { protocols: ['udp'], sources: [{ ip }] })
@@ -125,7 +126,7 @@ describe('a route for udp on a data plane', () => {
       if (round % 2 === 0) await write('DELETE', '/routes/r')
       else await deny(ip)
       await sendAll('late')
-      await until(async () => (await metric('troop_udp_sessions')) === idleSessions)
+      await until(async () => (await metric('troop_udp_sessions')) === 0)
       await write('DELETE', '/routes/r')
     }
     expect(service.received.filter((text) => text === 'late')).to.deep.equal([])

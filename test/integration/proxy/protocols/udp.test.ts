@@ -17,6 +17,7 @@ import { type Counter, ProxyCounters } from '../../../../src/proxy/stats/proxy-c
 import { seededRandom } from '../../../simulation/chance.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
+import { freePort } from '../../../support/network/free-port.ts'
 import { UdpPeer } from '../../../support/network/udp-peer.ts'
 import { passiveChecks, SharedUpstream } from '../../../support/proxy/balanced.ts'
 import { collect, TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
@@ -85,11 +86,6 @@ describe('a route for udp', () => {
       service: id as string,
       ...route,
     })
-  }
-
-  async function closedPort(): Promise<number> {
-    using peer = await UdpPeer.open()
-    return peer.port
   }
 
   it('forwards datagrams of any size whole, and any number of replies', async () => {
@@ -400,7 +396,7 @@ describe('a route for udp', () => {
 
   it('ends a session whose service has no open port, without a retry or a reserved source port', async () => {
     await start()
-    addRoute({ port: await closedPort(), retries: 5 })
+    addRoute({ port: await freePort(), retries: 5 })
     await client.send('x', port)
     expect([await statusOf(1), count('retries'), count('udpDropped')]).to.deep.equal([502, 0, 1])
     expect((await gateway.record(1)).tries).to.have.length(1)
@@ -487,7 +483,7 @@ describe('a route for udp', () => {
     })
 
     it('marks a target without an open port unhealthy', async () => {
-      const memories = await balance([await closedPort(), service.port], {
+      const memories = await balance([await freePort(), service.port], {
         healthchecks: { passive: passiveChecks(1) },
       })
       for (const one of [client, await openClient()]) await one.send('x', port)
