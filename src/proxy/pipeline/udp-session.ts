@@ -2,7 +2,8 @@
 //
 // Invariant: a datagram is forwarded, in either direction, only in the same synchronous step as a check that
 // the latest configuration has admitted the session, and that the session still has its target. Otherwise it
-// waits for a new verdict. A rejected client gets no error, since its address may be forged.
+// waits for a new verdict. Only a reply may come from an address that DNS has dropped (see `#hasTarget`).
+// A rejected client gets no error, since its address may be forged.
 
 import type { Timer } from '../../base/clock.ts'
 import type { JsonObject } from '../../base/json.ts'
