@@ -60,7 +60,7 @@ ENV KONG_PREFIX=/var/lib/troop \
     TROOP_WORKERS_WITHOUT_CPU_LIMIT=4 \
     TROOP_STOP_ON_SIGTERM=quit \
     TROOP_PROXY_DRAIN_DELAY=2s
-LABEL org.opencontainers.image.title=Troop org.opencontainers.image.version=0.10.0
+LABEL org.opencontainers.image.title=Troop org.opencontainers.image.version=0.11.0
 # Kubernetes needs a number to see that the user is not root.
 USER 1001
 EXPOSE 8000 8443 8001 8444

@@ -6,6 +6,4 @@
  * @example { 'plugins[tcp-log].config.batch_size': 'They send each record by itself.' }
  * @see docs/internals/contributing.md "Add a field"
  */
-export const ignorableChanges: Readonly<Record<string, string>> = {
-  'plugins[opentelemetry].config.logs_endpoint': 'They export no log lines.',
-}
+export const ignorableChanges: Readonly<Record<string, string>> = {}

@@ -21,6 +21,7 @@ export const releases = {
   '0.7.0': 'b4c05d60',
   '0.8.0': 'c62a6421',
   '0.9.0': '39e10544',
+  '0.10.0': '94c940d89',
 }
 
 const [version, commit] = Object.entries(releases).at(-1) as [string, string]
