@@ -86,7 +86,7 @@ export class Restart extends TroopCommand {
     const { apply, apply_text, apply_env, apply_skip_unknown } = loaded.config
     const files = [...(await readFiles(apply, process.cwd())), ...inlineFiles(apply_text)]
     if (files.length === 0) return false
-    const { errors, secrets } = await readGateway(files, loaded, apply_env)
+    const { errors, secrets } = await readGateway(files, loaded, { fillsAll: apply_env, keepsUnsafe: true })
     const blockingErrors = errors
       .map((error) => secrets.maskError(error.toJSON()))
       .filter(({ code }) => !(apply_skip_unknown && code === 'not-supported'))

@@ -46,7 +46,7 @@ export class ConfigReplay extends TroopCommand {
     const named = await readFiles(args.files, this.callerDir)
     const loaded = await loadConfig({ path: flags.config })
     this.warnOfUnreadFile(loaded.path)
-    const files = await readGateway(named, loaded, flags.env)
+    const files = await readGateway(named, loaded, { fillsAll: flags.env, keepsUnsafe: true })
     // No datastore has the entities that the files only refer to.
     const issues = [...files.errors, ...files.warnings.filter(({ code }) => code === 'not-in-file')]
     if (issues.length > 0) {

@@ -1,4 +1,5 @@
 import { Flags } from '@oclif/core'
+import { findStricterChecks } from '../../src/admin/declarative/checks/stricter-checks.ts'
 import type { GatewayFiles } from '../../src/admin/declarative/declarative.ts'
 import type { FileFault } from '../../src/admin/declarative/errors.ts'
 import { describeFiles, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
@@ -33,19 +34,26 @@ export class ConfigValidate extends TroopCommand {
     const files = await readFiles(args.files, this.callerDir)
     const loaded = await loadConfig({ path: flags.config })
     this.warnOfUnreadFile(loaded.path)
-    const read = await readGateway(files, loaded, flags.env)
+    const read = await readGateway(files, loaded, { fillsAll: flags.env })
     const toReport = (issue: FileFault) =>
       flags['show-secrets'] ? issue.toJSON() : read.secrets.maskError(issue.toJSON())
     const [errors, warnings] = [read.errors.map(toReport), read.warnings.map(toReport)]
+    const notes = errors.length > 0 ? [] : findStricterChecks(read.entries).map(toReport)
     const counts = countKinds(read)
     if (errors.length > 0) process.exitCode = 1
     if (flags.json) {
-      this.printJson({ valid: errors.length === 0, entities: Object.fromEntries(counts), warnings, errors })
+      this.printJson({
+        valid: errors.length === 0,
+        entities: Object.fromEntries(counts),
+        notes,
+        warnings,
+        errors,
+      })
       return
     }
     const subject = describeFiles(files)
     if (errors.length > 0) return printErrors(this.printer, errors, subject)
-    printErrorLines(this.printer, warnings)
+    printErrorLines(this.printer, [...notes, ...warnings])
     const total =
       counts.map(([kind, count]) => `${count} ${entityLabel(kind, count)}`).join(', ') || 'no entities'
     const verb = files.length === 1 ? 'is' : 'are'

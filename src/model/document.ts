@@ -35,9 +35,18 @@ function withoutAuto(field: Field): Field {
   return others
 }
 
+const internalAttributes = [
+  'isShownIfSet',
+  'isAdded',
+  'hasNewDefault',
+  'wasRequired',
+  'isWithoutEffect',
+  'mayHoldKey',
+  'embeds',
+]
+
 function printMember(name: string, member: unknown): Json | undefined {
-  if (['isShownIfSet', 'isAdded', 'wasRequired', 'isWithoutEffect', 'mayHoldKey', 'embeds'].includes(name))
-    return undefined
+  if (internalAttributes.includes(name)) return undefined
   // A default may have a member called `fields`.
   if (name === 'default') return member as Json
   return name === 'fields' || name === 'shorthand_fields' ? printFields(member as Fields) : print(member)

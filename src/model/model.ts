@@ -22,7 +22,7 @@ import { Fault, RecordFaults } from './fault.ts'
 import { resolveReferences } from './reference-resolution.ts'
 import type { References } from './references.ts'
 import { convertForm, fillRow, type Generate, mergeRow, valuesBehindPlaceholders } from './row.ts'
-import type { Entity, Field, Fields, RequirePrepared, Shape } from './schema.ts'
+import type { Entity, Field, Fields, RequirePrepared, Shape, UnsafeValue } from './schema.ts'
 import { SecretHasher } from './secrets/secret-hasher.ts'
 import type { StreamRole } from './stream-plugins.ts'
 
@@ -38,6 +38,11 @@ export interface Write {
   readonly replaced?: Row
   /** True for a row that Kong has stored. If it has expired since then, it only gets a warning. */
   readonly isImported?: boolean
+  /**
+   * True if an unsafe row (see `Entity.findUnsafe`) only gets a warning. Set it where a rejection would leave
+   * a gateway without any configuration.
+   */
+  readonly keepsUnsafe?: boolean
   /** Without it, slow checks run directly, and without a memory limit. */
   readonly requirePrepared?: RequirePrepared
 }
@@ -126,10 +131,10 @@ export class GatewayModel {
    */
   async prepare(
     entity: Entity,
-    { input, isForm, old, replaced, isImported, requirePrepared }: Write,
+    { input, isForm, old, replaced, isImported, keepsUnsafe, requirePrepared }: Write,
     references?: References,
   ): Promise<Prepared> {
-    const expanded = entity.expand?.(input) ?? input
+    const expanded = entity.expand?.(input, old !== undefined) ?? input
     const shape = chooseShape(entity, expanded, old)
     if (shape instanceof RecordFaults) return { kind: 'invalid', faults: shape }
 
@@ -153,6 +158,8 @@ export class GatewayModel {
       checkRecord(shape, row, { isUpdate: old !== undefined, ...(!isImported && { nowMs }) }) ??
       (await entity.checkOthers?.(given, references, old ?? replaced, row, requirePrepared))
     if (violations) return { kind: 'invalid', faults: violations }
+    const unsafe = entity.findUnsafe?.(row, input, old !== undefined)
+    if (unsafe && !keepsUnsafe) return { kind: 'invalid', faults: faultsOf(unsafe) }
     const downgraded = this.#downgrade(entity, row)
     const stored = {
       ...(downgraded?.row ?? row),
@@ -161,6 +168,7 @@ export class GatewayModel {
     }
     const crossEntityWarnings = (await entity.warnOfOthers?.(row, undefined)) ?? []
     const warnings = [
+      ...(unsafe ? [unsafe] : []),
       ...(downgraded ? [downgraded.warning] : []),
       ...findWarnings(shape.fields, downgraded?.row ?? row, nowMs),
       ...crossEntityWarnings,
@@ -214,6 +222,11 @@ export class GatewayModel {
     // Seconds since 1970, with milliseconds unless the field is an integer.
     return type === 'integer' ? Math.floor(clock.now() / 1000) : clock.now() / 1000
   }
+}
+
+function faultsOf({ path: [name = '', ...inner], message }: UnsafeValue): RecordFaults {
+  const faults = inner.length > 0 ? faultsOf({ path: inner, message }) : new Fault('plugin', message)
+  return RecordFaults.of({ [name]: faults })
 }
 
 function withoutUnset(fields: Fields, row: Row): Row {

@@ -27,6 +27,18 @@ export interface PluginTraits extends EditionDefaults {
    * credentials, so that no AI provider gets them. Default: those of HTTP authentication, OAuth and sessions.
    */
   readonly credentialNames?: (config: JsonObject) => readonly string[]
+  /**
+   * Returns why a configuration would admit too much. Writes reject it. If it is stored anyway, the plugin
+   * must run it safely, and `troop status` reports it.
+   */
+  readonly findUnsafe?: (
+    config: JsonObject,
+  ) => { readonly field: string; readonly reason: string } | undefined
+  /**
+   * Returns which requests a configuration rejects although Kong 3.9 admits them, and the remedy. `troop config
+   * validate` and the import report it.
+   */
+  readonly describeStricterCheck?: (config: JsonObject) => string | undefined
   /** True if the plugin runs code that the operator has written. */
   readonly isCustomCode?: boolean
   /** True if earlier requests determine its result, as with a limit or a cache. A shadow run skips it. */

@@ -101,6 +101,8 @@ export interface Field extends Constraints {
   readonly mayHoldKey?: boolean
   /** Marks a field of a record that a released version lacks. Its default is not stored (added-fields.ts). */
   readonly isAdded?: boolean
+  /** Marks a field whose default differs from the last release's. Exports always include it. */
+  readonly hasNewDefault?: boolean
   /** With `isAdded`, for a field that a released version has and always stores; see added-fields.ts. */
   readonly wasRequired?: boolean
   /**
@@ -262,8 +264,17 @@ export interface Entity extends Shape {
    * which a file lists the `other` ends.
    */
   readonly links?: Readonly<Record<string, { readonly list: string; readonly other: string }>>
-  /** Replaces write-only fields with the fields that they are shorthand for. */
-  readonly expand?: (input: JsonObject) => JsonObject
+  /**
+   * Replaces write-only fields with the fields that they are shorthand for.
+   * @param isPatch  true if `input` changes a stored row
+   */
+  readonly expand?: (input: JsonObject, isPatch: boolean) => JsonObject
+  /**
+   * Returns why a valid row would admit too much, with the remedy. A write is then rejected, unless it
+   * `keepsUnsafe`.
+   * @param input  the write before `expand`
+   */
+  readonly findUnsafe?: (row: Row, input: JsonObject, isPatch: boolean) => UnsafeValue | undefined
   /** Sets the fields whose values follow from other fields of the input. */
   readonly settle?: (input: JsonObject) => JsonObject
   readonly variants?: Variants
@@ -286,6 +297,12 @@ export interface Entity extends Shape {
   /** Brings the values of a valid row into the form that is stored. */
   readonly normalize?: (row: Row) => Row
   readonly downgradeOf?: (row: Row) => Downgrade | undefined
+}
+
+export interface UnsafeValue {
+  /** Field names, from the row down to the value. */
+  readonly path: readonly string[]
+  readonly message: string
 }
 
 /**

@@ -133,6 +133,8 @@ interface PlanScope extends Pick<Scope, 'created'> {
   readonly isMasked?: boolean
   readonly at?: Moment | undefined
   readonly isImport?: boolean
+  /** See `Write.keepsUnsafe`. */
+  readonly keepsUnsafe?: boolean
 }
 
 interface FilePlan extends Plan, Pick<ConfigurationReport, 'routes'> {
@@ -228,7 +230,10 @@ export class GatewayConfiguration {
 
   /** @param files  only for `start --apply`, which keeps a record of what it created */
   async apply(request: ConfigurationRequest, actor: Actor, files?: FilesToApply): Promise<Applied> {
-    const planResult = await this.#plan(request, { created: files?.before.created })
+    const planResult = await this.#plan(request, {
+      created: files?.before.created,
+      keepsUnsafe: files !== undefined,
+    })
     if (Array.isArray(planResult)) return { report: rejectionReport(planResult) }
     const { apis } = this.#options
     const writes = writesOf(planResult)
@@ -246,7 +251,7 @@ export class GatewayConfiguration {
 
   /** Like `apply`, but also returns the stored entities of the files. */
   async load(request: ConfigurationRequest, actor: Actor): Promise<Applied> {
-    const planResult = await this.#plan(request, {})
+    const planResult = await this.#plan(request, { keepsUnsafe: true })
     if (Array.isArray(planResult)) return { report: rejectionReport(planResult) }
     const { model, clock } = this.#options
     const entities = declaredEntities(planResult, model, clock.now())
@@ -262,7 +267,7 @@ export class GatewayConfiguration {
     const { store, tables = [] } = this.#options
     const stored = isForced ? 0 : await store.count(...tables)
     if (stored > 0) return { report: rejectionReport([notEmptyError(stored)]) }
-    const planResult = await this.#plan(request, { isImport: true })
+    const planResult = await this.#plan(request, { isImport: true, keepsUnsafe: true })
     if (Array.isArray(planResult)) return { report: rejectionReport(planResult) }
     const unknownNames = [...planResult.otherRows.keys()].filter(
       (name) => !tables.some((table) => table.name === name),
@@ -351,14 +356,14 @@ export class GatewayConfiguration {
 
   /** @returns  the plan, or the errors that prevent applying the files */
   async #plan(request: ConfigurationRequest, scope: PlanScope): Promise<FilePlan | ReportedError[]> {
-    const { isMasked = false, isImport = false } = scope
+    const { isMasked = false, isImport = false, keepsUnsafe = false } = scope
     // Files that plugins read are not checked in an import, which may run on a machine that lacks them, nor
     // for a token that can only read.
     const model = isMasked || isImport ? this.#options.model.withoutFileChecks() : this.#options.model
     const files = request.files.map(({ name, text }) => ({ name, bytes: Buffer.from(text) }))
     const { environment, env } = request
     const limits = isImport ? importLimits : undefined
-    const reading = { model, environment, fillsAll: env, limits, isPlanned: true }
+    const reading = { model, environment, fillsAll: env, limits, isPlanned: true, keepsUnsafe }
     const read = await readGateway(files, reading).catch((error) => {
       if (error instanceof FileInvalid) return error
       throw error

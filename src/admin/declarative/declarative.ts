@@ -39,6 +39,8 @@ export interface ReadOptions {
    * entities that cannot work are left to it.
    */
   readonly isPlanned?: boolean
+  /** See `Write.keepsUnsafe`. */
+  readonly keepsUnsafe?: boolean
 }
 
 export interface GatewayFiles {
@@ -60,7 +62,14 @@ export interface GatewayFiles {
 /** Reads the files as one configuration, so an entity can refer to an entity in another file. */
 export async function readGateway(
   files: readonly InputFile[],
-  { model, environment, fillsAll = false, limits = nodeLimits, isPlanned = false }: ReadOptions,
+  {
+    model,
+    environment,
+    fillsAll = false,
+    limits = nodeLimits,
+    isPlanned = false,
+    keepsUnsafe = false,
+  }: ReadOptions,
 ): Promise<GatewayFiles> {
   const report = new Report()
   const placeholders = new Placeholders(environment, fillsAll)
@@ -78,7 +87,7 @@ export async function readGateway(
   }
 
   const { entries: collected, omissions } = collector
-  const completion = new EntryValidator(model, report, collected)
+  const completion = new EntryValidator(model, report, collected, keepsUnsafe)
   for (const [number, entry] of collected.entries()) {
     if (number % entriesPerTick === entriesPerTick - 1) await yieldToEventLoop()
     await completion.complete(entry)

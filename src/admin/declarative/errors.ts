@@ -100,6 +100,13 @@ export class ValueDoubtful extends FileWarning {
   }
 }
 
+/** A plugin rejects requests that Kong 3.9 admits with the same configuration. */
+export class StricterCheck extends FileWarning {
+  constructor(place: IssueLocation, hint: string) {
+    super('stricter-check', 'stricter than in Kong 3.9', place, hint)
+  }
+}
+
 /** A plan with tags affects routes that lack these tags. */
 export class OutsideTags extends FileWarning {
   constructor(message: string, place: IssueLocation, hint: string) {

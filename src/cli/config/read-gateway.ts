@@ -1,4 +1,4 @@
-import type { GatewayFiles } from '../../admin/declarative/declarative.ts'
+import type { GatewayFiles, ReadOptions } from '../../admin/declarative/declarative.ts'
 import type { NamedFile } from '../../admin/declarative/reading/input-files.ts'
 import { systemClock } from '../../base/clock.ts'
 import { systemRandom } from '../../base/random.ts'
@@ -13,12 +13,11 @@ export interface ReadGateway extends GatewayFiles, Pick<LoadedPlugins, 'plugins'
 
 /**
  * Reads files without a node. Imports the model and the plugins, which takes most of the time.
- * @param fillsAll  see `ReadOptions`
  */
 export async function readGateway(
   files: readonly NamedFile[],
   { config, path }: LoadedConfig,
-  fillsAll: boolean,
+  options: Pick<ReadOptions, 'fillsAll' | 'keepsUnsafe'>,
 ): Promise<ReadGateway> {
   const [file, { GatewayModel }, { loadConfiguredPlugins, pluginTypes }] = await Promise.all([
     import('../../admin/declarative/declarative.ts'),
@@ -29,5 +28,9 @@ export async function readGateway(
   // The files that plugins read are on the machines of the nodes.
   const types = pluginTypes(plugins).map(({ checkFiles: _, ...type }) => type)
   const model = new GatewayModel({ plugins: types, clock: systemClock, random: systemRandom })
-  return { ...(await file.readGateway(files, { model, environment: process.env, fillsAll })), model, plugins }
+  return {
+    ...(await file.readGateway(files, { model, environment: process.env, ...options })),
+    model,
+    plugins,
+  }
 }

@@ -33,7 +33,7 @@ export async function convertRow(
   const reduced = isLuaPlugin ? withoutRemovedFields(shape, given) : given
   // The references are only used for warnings. A normal write would reject a plugin if its route has since
   // changed its protocols.
-  const prepared = await model.prepare(entity, { input: reduced.input, isImported: true })
+  const prepared = await model.prepare(entity, { input: reduced.input, isImported: true, keepsUnsafe: true })
   if (prepared.kind !== 'valid') return { fault: describeIssues(prepared.faults) }
   const row = { ...prepared.row, updated_at: fields.updated_at ?? prepared.row.created_at ?? null }
   if (hasUnknownHash(entity, row)) return { fault: `${entity.hashed?.name}: Troop cannot verify this hash` }

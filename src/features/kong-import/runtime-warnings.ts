@@ -65,6 +65,8 @@ export class RuntimeWarnings {
     if (entity.name === 'plugins') this.#pluginsInUse.add(row.name)
     for (const difference of findDifferences(entity.name, row, this.#differenceOptions))
       this.#addDifference(entity, row, difference)
+    const stricter = entity.traitsOf?.(row)?.describeStricterCheck?.(row.config as Row)
+    if (stricter) this.#addDifference(entity, row, { rank: 'act', text: stricter })
     const problems = this.#findProblems(entity, row)
     const placeholders = findPlaceholderSecrets(entity, row)
       .map(({ path }) => path.join('.'))

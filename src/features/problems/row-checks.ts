@@ -124,9 +124,20 @@ function pluginCheck(
       const reason = onLateFinding && compileErrors.find(plugin, row.config as Row, onLateFinding)
       const closes = () => isSecurityRole(declaredRole(plugin[traitsKey], row.config as Row))
       if (reason) return [{ field: 'config', closes: closes(), reason }]
-      return [...checkConfig(plugin, row, vaults), ...checkStreams(plugin, row, streamRoutes)]
+      return [
+        ...checkConfig(plugin, row, vaults),
+        ...checkSafety(plugin, row),
+        ...checkStreams(plugin, row, streamRoutes),
+      ]
     },
   }
+}
+
+function checkSafety(plugin: ShippedPlugin, { config }: Row): Finding[] {
+  const unsafe = plugin[traitsKey]?.findUnsafe?.(completeConfig(plugin, config as Row))
+  return unsafe
+    ? [{ field: `config.${unsafe.field}`, closes: false, critical: true, reason: unsafe.reason }]
+    : []
 }
 
 function checkStreams({ streams }: Plugin, row: Row, streamRoutes: readonly Row[]): Finding[] {

@@ -97,6 +97,11 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
       (await checkProtocols(given, references)) ??
       (await checkFiles(given)) ??
       errorOf(await compile(row, requirePrepared)),
+    findUnsafe({ name, enabled, config }) {
+      const unsafe =
+        enabled === false ? undefined : byName.get(name)?.traits?.findUnsafe?.(config as JsonObject)
+      return unsafe && { path: ['config', unsafe.field], message: unsafe.reason }
+    },
     async warnOfOthers(row, references) {
       const role = byName.get(row.name)?.streams
       const messages = [warnOfRequests(row, role), references && (await warnOfStreams(row, role, references))]

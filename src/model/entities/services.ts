@@ -21,7 +21,7 @@ const milliseconds = integer(1, 2_147_483_646, { default: defaultTimeoutMs })
 export const services = {
   name: 'services',
   description:
-    'A service is an application that Troop forwards requests to. When you create or update one, you can use `url` as shorthand for `protocol`, `host`, `port` and `path`.',
+    'A service is an application that Troop forwards requests to. When you create or update one, you can use `url` as shorthand for `protocol`, `host`, `port` and `path`. It must agree with any of these that you also set, except in a PATCH, where it replaces them.',
   // The manual says that a service's path must not contain secrets. If it were masked, decK would
   // find a difference in most rows.
   plainFields: ['host', 'path', 'ca_certificates'],
@@ -84,29 +84,53 @@ export const services = {
     ),
   ],
   expand: splitUrl,
+  findUnsafe: (_row, input, isPatch) => {
+    const message = typeof input.url === 'string' ? describeLoss(input.url, isPatch ? {} : input) : undefined
+    return message === undefined ? undefined : { path: ['url'], message }
+  },
 } satisfies Entity
 
 const urlParts = new RegExp(
   [
     '^(?:(?<scheme>[a-z][a-z\\d+.-]*):)?',
-    '(?://(?:[^/?#@]*@)?(?<host>\\[[^\\]/?#]*\\]|[^:/?#]*)(?::(?<port>\\d+))?)?',
-    '(?<path>[^?#]*)',
+    '(?://(?<login>[^/?#@]*@)?(?<host>\\[[^\\]/?#]*\\]|[^:/?#]*)(?::(?<port>\\d+))?)?',
+    '(?<path>[^?#]*)(?<query>\\?[^#])?',
   ].join(''),
   'i',
 )
 
-/** `url` is shorthand for protocol, host, port and path together, and overrides them. */
-function splitUrl({ url, ...input }: JsonObject): JsonObject {
+/**
+ * `url` is shorthand for protocol, host, port and path together. In a PATCH it overrides them, since clients
+ * send back the fields that they have read. Elsewhere, it never drops a `path` or TLS that the input asks for.
+ */
+function splitUrl({ url, ...input }: JsonObject, isPatch: boolean): JsonObject {
   if (url === undefined || url === null) return input
   if (typeof url !== 'string') return { ...input, url }
+  return { ...input, ...fieldsOf(url, isPatch ? {} : input) }
+}
+
+function fieldsOf(url: string, given: JsonObject): JsonObject {
   const { scheme, host, port, path } = urlParts.exec(url)?.groups ?? {}
-  const protocol = scheme ?? (Number(port) === 443 ? 'https' : 'http')
+  const isTls = given.protocol === 'https' && (scheme ?? 'http') === 'http'
+  const protocol = isTls ? 'https' : (scheme ?? (Number(port) === 443 ? 'https' : 'http'))
   const defaultPort = protocol === 'https' ? 443 : 80
   return {
-    ...input,
     protocol,
     host: host || null,
     port: port === undefined ? defaultPort : Number(port),
-    path: path || null,
+    path: ((path === '' || path === '/') && given.path) || path || null,
   }
+}
+
+/** Returns what the service would lose of `url`, or of the fields that are `given` beside it. */
+function describeLoss(url: string, given: JsonObject): string | undefined {
+  const { login, query } = urlParts.exec(url)?.groups ?? {}
+  if (login)
+    return 'a user name and password are not sent: add an Authorization header with request-transformer'
+  if (query) return 'a query string is not sent: add its parameters with request-transformer'
+  const fields = fieldsOf(url, { path: given.path ?? null })
+  // Files for Kong often have `protocol: ws` beside an HTTP URL, which is how WebSockets are reached.
+  const asked: JsonObject = { ...given, protocol: String(given.protocol ?? '').replace(/^ws/, 'http') }
+  const name = Object.keys(fields).find((name) => asked[name] && String(asked[name]) !== String(fields[name]))
+  return name && `it contradicts the field ${name}: remove one of them`
 }

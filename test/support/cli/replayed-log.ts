@@ -16,7 +16,7 @@ export async function readConfiguration(dir: string, content: object, settings =
     name: 'kong.json',
     bytes: Buffer.from(JSON.stringify({ _format_version: '3.0', ...content })),
   }
-  const read = await readGateway([file], await loadConfig({ path }), false)
+  const read = await readGateway([file], await loadConfig({ path }), {})
   expect(read.errors.map(({ message }) => message)).to.deep.equal([])
   return read
 }

@@ -63,11 +63,11 @@ export function canonicalText(field: Field | undefined, value: Json | undefined)
   return `{${members.join()}}`
 }
 
-/** Omits the fields that have their default value. */
+/** Omits the fields that have their default value, unless the last release has another default. */
 export function withoutDefaults(fields: Fields, row: JsonObject): JsonObject {
   return mapObject(row, (value, name) => {
     const field = fields[name]
-    if (isSameValue(field, value, field && defaultOf(field))) return undefined
+    if (!field?.hasNewDefault && isSameValue(field, value, field && defaultOf(field))) return undefined
     return withoutInnerDefaults(field, value)
   })
 }

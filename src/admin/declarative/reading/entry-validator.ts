@@ -31,6 +31,7 @@ const placeholderId = '00000000-0000-4000-8000-000000000000'
 export class EntryValidator {
   readonly #model: GatewayModel
   readonly #report: Report
+  readonly #keepsUnsafe: boolean
   /** The entries by id and by name, for resolving references. `nameOf` builds the keys. */
   readonly #known = new Map<string, Entry>()
   /**
@@ -40,8 +41,9 @@ export class EntryValidator {
   readonly #plugins = new Map<string, JsonObject>()
   readonly #rejected = new Set<Entry>()
 
-  constructor(model: GatewayModel, report: Report, entries: readonly Entry[]) {
+  constructor(model: GatewayModel, report: Report, entries: readonly Entry[], keepsUnsafe: boolean) {
     this.#model = model
+    this.#keepsUnsafe = keepsUnsafe
     this.#report = report
     for (const entry of entries) {
       const { entity, source } = entry
@@ -74,7 +76,7 @@ export class EntryValidator {
       entry.fields = known
       return
     }
-    const prepared = await this.#model.prepare(entity, { input })
+    const prepared = await this.#model.prepare(entity, { input, keepsUnsafe: this.#keepsUnsafe })
     const errors =
       prepared.kind === 'valid'
         ? (checkTtl(ttl, entity) ?? checkHash(entry.header, entity, prepared.row))

@@ -1,4 +1,5 @@
 // Implements cross-origin resource sharing (https://fetch.spec.whatwg.org/#http-cors-protocol).
+import { stringsIn } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { equals } from '../../../model/edition-defaults.ts'
 import { described, flag, list, notForConsumers, record, text } from '../../../model/fields.ts'
@@ -26,6 +27,10 @@ export const cors = defineShippedPlugin({
   traits: {
     role: 'harmless',
     editedResponseHeaders: () => [],
+    findUnsafe: ({ credentials, origins }) =>
+      credentials && stringsIn(origins).length === 0
+        ? { field: 'origins', reason: 'browsers cannot send credentials until you list the origins that may' }
+        : undefined,
     plainFields: ['origins', 'headers', 'exposed_headers'],
     harmlessValues: { 'config.allow_origin_absent': equals(true) },
   },
@@ -38,7 +43,7 @@ export const cors = defineShippedPlugin({
       config: record({
         origins: described(
           list(text({ format: validateOrigin, warn: originWarning })),
-          'The allowed origins: `*`, origins such as `https://app.example.com` and `https://*.example.com`, or regular expressions. An expression that contains `:` is matched against the whole origin; otherwise it is matched against the host. If not set, all origins are allowed.',
+          'The allowed origins: `*`, origins such as `https://app.example.com` and `https://*.example.com`, or regular expressions. An expression that contains `:` is matched against the whole origin; otherwise it is matched against the host. If not set, all origins are allowed, but not with `credentials`.',
         ),
         headers: described(
           list(text({ format: fieldNames })),
@@ -56,7 +61,10 @@ export const cors = defineShippedPlugin({
           { type: 'number' },
           'How long a browser can cache a preflight response, in seconds.',
         ),
-        credentials: described(flag(false), 'Allows pages to send cookies and other credentials.'),
+        credentials: described(
+          flag(false),
+          'Allows pages to send cookies and other credentials. Requires `origins`.',
+        ),
         private_network: described(
           flag(false),
           'Allows public pages to call a service on a private network.',
@@ -113,7 +121,7 @@ interface OriginConfig {
 function originHeaders(request: PluginRequest, config: OriginConfig): Record<string, string> {
   const sent = request.incoming.headers.get('origin')
   const allowed = originChoice(config)(sent)
-  if (allowed === '*' && !(config.credentials && sent !== undefined))
+  if (allowed === '*' && !(config.credentials && config.origins?.length && sent !== undefined))
     return { 'Access-Control-Allow-Origin': '*' }
   // Browsers ignore `*` for requests with credentials.
   const origin = allowed === '*' ? sent : allowed

@@ -9,7 +9,7 @@ import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../../../support
 import { kongFiles } from '../../../support/admin/kong-files.ts'
 
 /** The files that Troop rejects. samples.test.ts explains why. */
-const refused = /^bad-|^not-state-|^21-plugins-key-written-twice|^30-only-comment/
+const refused = /^bad-|^not-state-|^21-plugins-key-written-twice|^30-only-comment|^30-host-and-url/
 
 describe('sample files', () => {
   let admin: GatewayAdmin

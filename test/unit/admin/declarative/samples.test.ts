@@ -17,6 +17,8 @@ import { withShippedEntities } from '../../../support/model/shipped-entities.ts'
 const refused: Readonly<Record<string, RegExp>> = {
   '21-plugins-key-written-twice.yml':
     /^21-plugins-key-written-twice.yml:28: plugins is already defined in line 19$/,
+  // Kong takes `url`, and decK takes `host`.
+  '30-host-and-url-disagree.yaml': /:10: .* url: it contradicts the field host/,
 }
 
 /** The expected error or warning for each of the other files. */
