@@ -45,7 +45,9 @@ export const requestRecord = z.object({
     .describe('with `violation`: the OpenAPI operation, such as `POST /payments/{id}`'),
   denial: text
     .exactOptional()
-    .describe('the message with which an authentication plugin rejected the request'),
+    .describe(
+      'the message with which an authentication plugin rejected the request, and the cause if the client did not get it',
+    ),
   claimed_consumer: text
     .exactOptional()
     .describe(

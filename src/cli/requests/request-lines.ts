@@ -12,6 +12,8 @@ import type { Paint } from '../printer.ts'
 import { type Column, pairLines, tableLines, unknownCell } from '../table.ts'
 import { wrapped } from '../wrap.ts'
 
+type ListedRequest = LoggedRequest & { readonly denial: string | undefined }
+
 /** `12:00:01.204  gw-2  #812  502  GET shop.test/orders/7  anna  10.0.0.7:80  31 ms  refused  5f0c…` */
 export function tailLine(request: LoggedRequest, paint: Paint): string {
   const { time, node = '', position, user, target, duration_ms, request_id } = request
@@ -34,8 +36,10 @@ export function tailLine(request: LoggedRequest, paint: Paint): string {
  * Returns the requests in the order of their `time`, which is their end. The Admin API orders them by
  * arrival.
  */
-export function sortByEndTime(records: FailureList['data']): LoggedRequest[] {
-  const requests = records.map((record) => loggedRequestOf(record, record.node)).reverse()
+export function sortByEndTime(records: FailureList['data']): ListedRequest[] {
+  const requests = records
+    .map((record) => ({ ...loggedRequestOf(record, record.node), denial: record.denial }))
+    .reverse()
   return requests.sort((one, other) => Date.parse(one.time) - Date.parse(other.time))
 }
 
@@ -50,17 +54,15 @@ export function truncationNotice(records: FailureList['data']): string | undefin
 }
 
 /** The request comes last, since a client chooses its length. */
-export function failureTable(requests: readonly LoggedRequest[], paint: Paint): string[] {
-  const violation: Column<LoggedRequest> = {
-    title: 'violation',
-    cell: (one) => violationOf(one) ?? unknownCell,
-  }
-  const columns: Column<LoggedRequest>[] = [
+export function failureTable(requests: readonly ListedRequest[], paint: Paint): string[] {
+  const detailOf = (request: ListedRequest) => violationOf(request) ?? request.denial
+  const detail: Column<ListedRequest> = { title: 'detail', cell: (one) => detailOf(one) ?? unknownCell }
+  const columns: Column<ListedRequest>[] = [
     { title: 'time', cell: ({ time }) => timestampOf(time).slice(5, 19) },
     { title: 'request id', cell: ({ request_id }) => request_id ?? unknownCell },
     { title: 'status', cell: (request) => statusCell(request, paint) },
     { title: 'why', cell: (request) => reasonOf(request) || unknownCell },
-    ...(requests.some(violationOf) ? [violation] : []),
+    ...(requests.some(detailOf) ? [detail] : []),
     { title: 'target', cell: ({ target }) => target ?? unknownCell },
     { title: 'consumer', cell: ({ user }) => user ?? unknownCell },
     { title: 'request', cell: requestCell },

@@ -81,7 +81,7 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
   datadog: ({ metrics }) => ['the service tag keeps its dots', isSampled(metrics) && samplingDifference],
   'grpc-gateway': () => [grpcDifference, 'path values take precedence over body values'],
   'grpc-web': () => [grpcDifference],
-  'hmac-auth': () => ['the signed date must be recent, and its time zone is honored'],
+  'hmac-auth': () => ['a signed digest must match the body, and the signed date must be recent'],
   'http-log': ({ http_endpoint }) => [
     hasMatch(http_endpoint, /\?/) && 'the query string of http_endpoint is sent',
   ],
@@ -95,8 +95,9 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
     "a route's hosts also trigger the certificate request, and X-Client-Cert-* is always sent",
   ],
   'oas-validation': (config) => [...validatorDifferences(config), 'only the first error is reported'],
-  oauth2: ({ anonymous, global_credentials }) => [
+  oauth2: ({ anonymous, global_credentials, enable_client_credentials }) => [
     'codes and refresh tokens are checked more strictly, errors differ, and expired tokens are deleted sooner',
+    enable_client_credentials && 'public applications cannot use client_credentials',
     anonymous && !global_credentials && 'a global token passes as the anonymous consumer',
   ],
   oidc: ({ bearer_only }) => [bearer_only !== 'yes' && newLogin],

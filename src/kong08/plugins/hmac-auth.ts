@@ -2,6 +2,7 @@
 
 import { andThen, Refusal } from '../../plugins/api/plugin.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { Denial } from '../../plugins/kit/auth/authenticator.ts'
 import { identifyOwner } from '../../plugins/kit/auth/identity.ts'
 import { SignatureVerifier, unverifiable } from '../../plugins/shipped/hmac-auth/signature-verifier.ts'
 import { challengeOf, unauthorized } from './challenge.ts'
@@ -41,7 +42,7 @@ export const hmacAuth = defineShippedPlugin({
         }
         return andThen(signatures.find(request, rules, tools), (found) => {
           if (found === undefined) throw unauthorized('Unauthorized', challengeOf('hmac'))
-          if (typeof found === 'string') throw new Refusal(403, found)
+          if (found instanceof Denial) throw new Refusal(403, found.body)
           return identifyOwner(request, found, tools.catalog, () => new Refusal(403, unverifiable))
         })
       },

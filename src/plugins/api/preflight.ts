@@ -35,11 +35,19 @@ export function confirmPreflight(
   steps: readonly AccessStep[],
   attempt: Attempt,
 ): void {
-  if (isPlainOptions(request) && !steps.some(hidesMethod)) return
-  requireAllChecks(request, attempt)
   // Custom plugins copy this field from Kong's, and cannot record that they have skipped.
-  if (steps.some((step) => step.config.run_on_preflight === false && isCustomCode(step)))
-    throw new Refusal(401, 'Unauthorized')
+  const mayHaveSkipped = steps.some((step) => step.config.run_on_preflight === false && isCustomCode(step))
+  if (!isPlainOptions(request) || steps.some(hidesMethod)) {
+    requireAllChecks(request, attempt)
+    if (mayHaveSkipped) throw new Refusal(401, 'Unauthorized')
+  }
+  // A browser repeats the query of its request, so this parameter is removed instead of rejected.
+  if ((request.hasSkippedCheck || mayHaveSkipped) && hasMethodParameter(request.query))
+    request.query =
+      request.query
+        ?.split('&')
+        .filter((part) => !hasMethodParameter(part))
+        .join('&') || undefined
 }
 
 /** Frameworks such as WordPress take the method from these headers. No browser sends one with a preflight. */
@@ -53,9 +61,6 @@ export function hasMethodParameter(query: string | undefined): boolean {
 function isPlainOptions(request: InternalRequest): boolean {
   const { incoming, method, headers } = request
   if (incoming.method !== 'OPTIONS' || method !== 'OPTIONS') return false
-  // A browser repeats the query of its request, but no plugin may add this parameter.
-  if (hasMethodParameter(request.query) && !hasMethodParameter(incoming.target.replace(/^[^?]*\??/, '')))
-    return false
   // Some gRPC servers, such as grpc-js, ignore the method of a call.
   if (headers.all('content-type').some((type) => /application\/grpc/i.test(type))) return false
   return !Object.keys(headers.toObject()).some((name) => methodOverrides.includes(name.replaceAll('_', '-')))

@@ -144,7 +144,6 @@ describe('hmac-auth', () => {
     const headers = { date, 'Content-MD5': 'md5' }
     const two = signingHeader('bobs', 'date content-md5', sign(`date: ${date}\ncontent-md5: md5`))
     expect((await send({ ...headers, authorization: two })).status).equal(200)
-    const text = `Content-MD5: md5\nrequest-line: no`
     expect((await send({ ...headers, authorization: two.replace('date content', 'content') })).status).equal(
       403,
     )
@@ -155,7 +154,7 @@ describe('hmac-auth', () => {
         expect((await send({ ...headers, authorization }, target)).status, authorization).equal(200)
       expect((await send({ ...headers, authorization: three }, `${target}x`)).status).equal(403)
     }
-    const named = signingHeader('bobs', 'Content-MD5 request-line', sign(text))
+    const named = signingHeader('bobs', 'date request-line', sign(`date: ${date}\nrequest-line: no`))
     expect((await send({ ...headers, 'request-line': 'no', authorization: named })).status).equal(200)
   })
 
@@ -186,7 +185,7 @@ describe('hmac-auth', () => {
     const absent = signingHeader('bobs', 'date x-none', sign(`date: ${date}\nx-none:`))
     expect((await send({ date, authorization: absent })).status).equal(200)
     expect((await send({ date, authorization: absent, 'x-none': 'x' })).status).equal(403)
-    const twice = signingHeader('bobs', 'x-two', sign('x-two: a, b'))
+    const twice = signingHeader('bobs', 'date x-two', sign(`date: ${date}\nx-two: a, b`))
     const raw = ['Host', 'test', 'Date', date, 'Authorization', twice, 'X-Two', 'a', 'X-Two', 'b']
     expect((await ask(gateway.port, '/', { headers: raw })).status).equal(200)
   })
@@ -212,7 +211,6 @@ describe('hmac-auth', () => {
     const bad = 'wrong date'
     const cases: Record<string, string>[] = [
       { 'x-date': date, authorization: over('x-date', `x-date: ${date}`) },
-      { 'x-date': bad, date, authorization: over('content-md5', 'content-md5:') },
       { 'x-date': bad, date, authorization: over('date', `date: ${date}`) },
       { 'x-date': date, date: bad, authorization: over('date x-date', `date: ${bad}\nx-date: ${date}`) },
     ]

@@ -339,10 +339,8 @@ describe('jwt', () => {
       expect(told(await send(token))).deep.equal([403, { exp: 'token expired' }])
     })
 
-    it('accepts a token during its validity, and ignores claims that are not configured', async () => {
+    it('accepts a token during its validity', async () => {
       expect((await outcome({ exp: now + 60, nbf: now }))[0]).equal(200)
-      configure({ claims_to_verify: ['nbf'] })
-      expect((await outcome({ exp: 0, nbf: 0 }))[0]).equal(200)
     })
   })
 

@@ -31,6 +31,7 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'oauth2: refresh, other client',
     'oauth2: refresh unknown',
   ],
+  'A refresh cannot exceed the granted scope (RFC 6749, 6)': ['oauth2: refresh, other scope'],
   'A directory that is away is a 503, after which clients try again': ['ldap-auth: directory hangs up'],
   'A refused password does not reach the service': ['ldap-auth: anonymous'],
   'The service gets what is left of each limit, and clients do not if it is hidden': [

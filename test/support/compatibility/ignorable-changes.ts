@@ -6,4 +6,6 @@
  * @example { 'plugins[tcp-log].config.batch_size': 'They send each record by itself.' }
  * @see docs/internals/contributing.md "Add a field"
  */
-export const ignorableChanges: Readonly<Record<string, string>> = {}
+export const ignorableChanges: Readonly<Record<string, string>> = {
+  'oauth2_tokens.refresh_scope': 'A refresh through them keeps the narrower scope.',
+}

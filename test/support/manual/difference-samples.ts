@@ -77,6 +77,15 @@ export const reported: readonly (readonly [Sample, finding: string, ...phrases: 
   [plugin('key-auth', { hide_credentials: true, key_in_query: false }), 'only hidden', '**key-auth** with'],
   [plugin('hmac-auth'), 'signed date', 'signed date is old', 'time zone offset'],
   [plugin('basic-auth'), 'before Basic', '**basic-auth** rejects'],
+  [plugin('jwt'), 'expired tokens', '**jwt** always checks'],
+  [plugin('hmac-auth'), 'must cover date', '**hmac-auth** requires'],
+  [plugin('oauth2', { enable_client_credentials: true }), 'public applications', '**oauth2** denies'],
+  [
+    plugin('openid-connect', { issuer: issuer.issuer, client_id: ['a'] }),
+    'audience_required',
+    '**openid-connect** and **oidc** accept',
+  ],
+  [plugin('cors', { credentials: true }), 'list the origins', '**cors** requires'],
   [plugin('jwt'), 'padding', '**jwt** rejects'],
   [plugin('oauth2'), 'more strictly', '**oauth2** rejects', '**oauth2** returns'],
   [plugin('oauth2', { anonymous: 'guest' }), 'global token', '**oauth2** with `anonymous`'],
@@ -234,6 +243,7 @@ export const unsampled: Readonly<Record<string, readonly string[]>> = {
     'A data plane that has stopped',
   ],
   'it concerns clients of the Admin API': [
+    'keeps a `path` beside its `url`',
     'The Admin API requires',
     '`POST /config` returns',
     '`POST /status/ready`',

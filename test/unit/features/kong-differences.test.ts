@@ -103,14 +103,16 @@ describe('the differences from Kong', () => {
     for (const [name, config, text] of [
       ['openid-connect', client, 'log in again'],
       ['oidc', oidc, 'log in again'],
+      ['openid-connect', client, 'audience_required'],
+      ['oidc', { ...oidc, bearer_only: 'yes' }, 'bearer_jwt_auth_allowed_auds'],
       ['cors', { headers: ['*'] }, 'Authorization'],
       ['request-validator', { version: 'draft4', body_schema: '{"format": "email"}' }, 'format is not'],
       ['file-log', { path: '/a', custom_fields_by_lua: { consumer: 'return nil' } }, 'other loggers'],
     ] as [string, JsonObject, string][])
       expect(await actionsOf(name, config), name).include(text)
     for (const [name, config] of [
-      ['openid-connect', { ...client, auth_methods: ['bearer'] }],
-      ['oidc', { ...oidc, bearer_only: 'yes', use_jwks: 'yes' }],
+      ['openid-connect', { ...client, auth_methods: ['bearer'], audience_required: ['api'] }],
+      ['oidc', { ...oidc, bearer_only: 'yes', bearer_jwt_auth_enable: 'yes' }],
       ['request-validator', { version: 'draft4', body_schema: '{"type": "string"}' }],
       ['file-log', { path: '/a', custom_fields_by_lua: { team: 'return "a"' } }],
     ] as [string, JsonObject][])

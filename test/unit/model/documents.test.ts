@@ -158,6 +158,7 @@ function withAddedFields(entity: string, document: JsonObject): JsonObject {
       { expression: { type: 'string' } },
       { priority: { type: 'integer', between: [0, 2 ** 46 - 1] } },
     ],
+    oauth2_tokens: [{ refresh_scope: { type: 'string' } }],
     targets: [{ failover: { type: 'boolean' } }],
     plugins: [
       {

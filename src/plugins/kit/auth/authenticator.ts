@@ -50,20 +50,24 @@ interface ClaimedCredential {
   readonly isProven: boolean
 }
 
-/** A rejection with a JSON body, regardless of the client's `Accept`. */
-export class Denial {
-  readonly body: JsonObject
+interface DenialDetails {
   /** Added to the challenge, e.g. `error="invalid_token"`. */
-  readonly parameter: string | undefined
-  /** The message for an error template, if `body` has no `message`. */
-  readonly errorText: string | undefined
-  readonly claimed: ClaimedCredential | undefined
+  readonly parameter?: string
+  /** The message for an error template, if the body has no `message`. */
+  readonly errorText?: string
+  readonly claimed?: ClaimedCredential | undefined
+  /** The cause and its remedy, for `troop failures`. The client does not get it. */
+  readonly reason?: string
+}
 
-  constructor(body: JsonObject, parameter?: string, errorText?: string, claimed?: ClaimedCredential) {
-    this.claimed = claimed
+export class Denial {
+  /** An object is sent as JSON, and a string in the format that the client accepts. */
+  readonly body: JsonObject | string
+  readonly details: DenialDetails
+
+  constructor(body: JsonObject | string, details: DenialDetails = {}) {
     this.body = body
-    this.parameter = parameter
-    this.errorText = errorText
+    this.details = details
   }
 }
 
@@ -122,7 +126,7 @@ export class Authenticator {
         return this.#reject(request, config, tools, reason, claimed)
       }
       if (typeof found === 'string') return reject(found)
-      if (found instanceof Denial) return reject(found, found.claimed)
+      if (found instanceof Denial) return reject(found, found.details.claimed)
       if (hasExpired(found, this.#clock.now()))
         return reject(unauthorized, { credential: found, isProven: true })
       // Users of a directory have no consumer.
@@ -146,12 +150,13 @@ export class Authenticator {
     claimed: ClaimedCredential | undefined,
   ): undefined | Promise<undefined> {
     if (anonymous === null) {
-      const { body, parameter, errorText } = reason instanceof Denial ? reason : { body: reason }
+      const { body, details } = reason instanceof Denial ? reason : new Denial(reason)
+      const { parameter, errorText, reason: cause } = details
       const rejection = new Refusal(401, body, challengeHeader(this.#scheme, realm, parameter))
       if (errorText) withErrorText(rejection.answer, errorText)
       const message = typeof body === 'string' ? body : (errorText ?? body.message ?? body.error_description)
       request.denial = {
-        message: message as string | undefined,
+        message: cause ? `${message}: ${cause}` : (message as string | undefined),
         consumer: (claimed?.credential.consumer ?? undefined) as string | undefined,
         isProven: claimed?.isProven ?? false,
       }

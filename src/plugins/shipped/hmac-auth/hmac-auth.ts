@@ -1,16 +1,16 @@
 // Authenticates a consumer by the HMAC signature of a recent request.
-import { hash } from 'node:crypto'
+import { stringsIn } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { described, flag, list, notForConsumers, record, text } from '../../../model/fields.ts'
 import { tableOf } from '../../../model/stored.ts'
 import { andThen } from '../../api/plugin.ts'
-import type { PluginRequest } from '../../api/request.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../kit/auth/authenticator.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
+import { checkBody } from './body-digest.ts'
 import { hmacauthCredentials } from './hmacauth-credentials.ts'
 import { algorithmNames, isSignature } from './signature.ts'
-import { mismatch, type SignatureRules, SignatureVerifier } from './signature-verifier.ts'
+import { type SignatureRules, SignatureVerifier } from './signature-verifier.ts'
 
 const defaultSkewSeconds = 300
 
@@ -24,6 +24,12 @@ export const hmacAuth = defineShippedPlugin({
   priority: 1030,
   traits: {
     role: 'identifies',
+    describeStricterCheck({ enforce_headers, validate_request_body }) {
+      const enforced = stringsIn(enforce_headers).map((name) => name.replace(/^x-/, ''))
+      const needed = validate_request_body ? ['date', 'digest'] : ['date']
+      const missing = needed.filter((name) => !enforced.includes(name)).join(' and ')
+      return missing ? `signatures must cover ${missing}: check that your clients sign ${missing}` : undefined
+    },
     plainFields: ['anonymous', 'realm', 'enforce_headers'],
     spareElements: {
       'config.algorithms': {
@@ -47,7 +53,7 @@ export const hmacAuth = defineShippedPlugin({
         ),
         enforce_headers: described(
           list(text(), { default: [] }),
-          'The headers that every signature must cover, such as `date` and `request-line`.',
+          'The headers that every signature must cover besides a date, such as `request-line`.',
         ),
         algorithms: described(
           list(text({ one_of: algorithmNames }), { default: algorithmNames }),
@@ -55,7 +61,7 @@ export const hmacAuth = defineShippedPlugin({
         ),
         validate_request_body: described(
           flag(false),
-          'Requires a `Digest` header with the SHA-256 of the body. This causes the body to be buffered.',
+          'Requires the signature of a request with a body to cover a `Digest` header.',
         ),
       }),
     },
@@ -71,11 +77,7 @@ export const hmacAuth = defineShippedPlugin({
     return {
       access(request, config, tools) {
         return authenticator.authenticate(request, config, tools, () =>
-          andThen(signatures.find(request, rulesOf(config), tools), (found) => {
-            if (found === undefined) return unauthorized
-            if (typeof found === 'string' || !config.validate_request_body) return found
-            return isBodyIntact(request).then((isIntact) => (isIntact ? found : mismatch))
-          }),
+          andThen(signatures.find(request, rulesOf(config), tools), (found) => found ?? unauthorized),
         )
       },
     }
@@ -87,6 +89,7 @@ interface SignatureConfig {
   readonly enforce_headers: readonly string[] | null
   readonly algorithms: readonly string[] | null
   readonly hide_credentials: boolean
+  readonly validate_request_body: boolean
 }
 
 const rulesOf = memoize((config: SignatureConfig): SignatureRules => {
@@ -98,12 +101,6 @@ const rulesOf = memoize((config: SignatureConfig): SignatureRules => {
     isHidden: isHidden && isSignature,
     accepts: ({ algorithm = '', headers }) =>
       algorithms.includes(algorithm) && (enforced ?? []).every((name) => headers.includes(name)),
+    checkBody: (request, signed) => checkBody(request, signed, config.validate_request_body),
   }
 })
-
-/** True if the body matches the `Digest` header. Without that header, only an empty body is accepted. */
-async function isBodyIntact(request: PluginRequest): Promise<boolean> {
-  const body = await request.readBody()
-  const digest = request.headers.get('Digest')
-  return digest === undefined ? body.length === 0 : digest === `SHA-256=${hash('sha256', body, 'base64')}`
-}

@@ -6,10 +6,12 @@ import type { Lookup } from '../../../catalog/catalog.ts'
 import { lookupBy, type Table } from '../../../model/tables/define.ts'
 import { type AccessTools, andThen } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
+import { Denial } from '../../kit/auth/authenticator.ts'
 import { findCredential, type Hiding } from '../../kit/auth/authorization.ts'
 import { withSharedSecret } from '../../kit/auth/shared-secret.ts'
+import type { BodyCheck } from './body-digest.ts'
 import { parseHttpDate } from './http-date.ts'
-import { isSignedWith, type ParsedSignature, parseSignature } from './signature.ts'
+import { isSignedWith, mismatch, type ParsedSignature, parseSignature } from './signature.ts'
 
 export interface SignatureRules {
   /** Largest difference between the date of a request and the clock of the node. */
@@ -17,10 +19,12 @@ export interface SignatureRules {
   /** Whether the signature header is removed before the request is forwarded. */
   readonly isHidden: Hiding
   readonly accepts?: (signed: ParsedSignature) => boolean
+  /** Returns why the body does not belong to a valid signature. */
+  readonly checkBody?: (request: PluginRequest, signed: ParsedSignature) => BodyCheck
 }
 
 /** The credential, the reason why there is none, or undefined without a signature. */
-type Found = Row | string | undefined
+type Found = Row | Denial | undefined
 
 export class SignatureVerifier {
   readonly #clock: Clock
@@ -46,24 +50,30 @@ export class SignatureVerifier {
     { catalog, vaults }: AccessTools,
   ): Found | Promise<Found> {
     const recent = dateNames.filter((name) => this.#isRecent(request.headers.all(name), rules.skewSeconds))
-    let reason = recent.length > 0 ? unverifiable : noDate
+    let denial = new Denial(recent.length > 0 ? unverifiable : noDate)
     const found = findCredential(request, rules.isHidden, (value) => {
       const signed = parseSignature(value, this.#readsAlgorithms)
       if (!signed || rules.accepts?.(signed) === false) return null
-      if (!isTimely(signed, recent)) {
-        reason = noDate
+      const dates = signed.headers
+        .map((name) => name.toLowerCase())
+        .filter((name) => dateNames.includes(name))
+      // Anyone can add a recent unsigned date to an old request.
+      if (!dates.some((name) => recent.includes(name))) {
+        denial = dates.length > 0 ? new Denial(noDate) : unsignedDate
         return null
       }
       return andThen(catalog.one(this.#entity, this.#byUsername, signed.username), (credential) => {
         // Without a secret the key would be empty, and anyone could sign.
         if (!credential?.secret) return null
         const { secret } = withSharedSecret(credential, vaults)
-        if (isSignedWith(String(secret), signed, request.incoming)) return credential
-        reason = mismatch
-        return null
+        const isSigned = isSignedWith(String(secret), signed, request.incoming)
+        return andThen(isSigned ? rules.checkBody?.(request, signed) : new Denial(mismatch), (error) => {
+          denial = error ?? denial
+          return error ? null : credential
+        })
       })
     })
-    return found === undefined ? undefined : andThen(found, (credential): Found => credential ?? reason)
+    return found === undefined ? undefined : andThen(found, (credential): Found => credential ?? denial)
   }
 
   #isRecent(values: readonly string[], skewSeconds: number): boolean {
@@ -76,16 +86,8 @@ export class SignatureVerifier {
 
 const dateNames = ['x-date', 'date']
 
-/**
- * If a signature covers date headers, only those headers count: anyone can add a recent unsigned date to an
- * old request.
- * @param recent  names of the headers that have a recent date
- */
-function isTimely({ headers }: ParsedSignature, recent: readonly string[]): boolean {
-  const signed = headers.map((name) => name.toLowerCase()).filter((name) => dateNames.includes(name))
-  return signed.length > 0 ? signed.some((name) => recent.includes(name)) : recent.length > 0
-}
-
 export const unverifiable = 'HMAC signature cannot be verified'
 const noDate = `${unverifiable}, a valid date or x-date header is required for HMAC Authentication`
-export const mismatch = 'HMAC signature does not match'
+const unsignedDate = new Denial(noDate, {
+  reason: "the client must add date or x-date to its signature's headers",
+})

@@ -15,6 +15,8 @@ export interface ParsedSignature {
   readonly algorithm?: string
 }
 
+export const mismatch = 'HMAC signature does not match'
+
 const digests = {
   'hmac-sha1': 'sha1',
   'hmac-sha256': 'sha256',

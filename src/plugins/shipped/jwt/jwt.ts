@@ -1,7 +1,6 @@
 // Authenticates a consumer by a signed JSON Web Token in a header, the query string or a cookie.
 
-import { cookieInAnyCase } from '../../../base/http/cookie.ts'
-import type { Json, JsonObject, Row } from '../../../base/json.ts'
+import { type Json, type JsonObject, type Row, stringsIn } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { Fault } from '../../../model/fault.ts'
 import {
@@ -28,7 +27,6 @@ import {
   hasExpired,
   runOnPreflight,
 } from '../../kit/auth/authenticator.ts'
-import { afterOtherText, bearerTokens } from '../../kit/auth/bearer.ts'
 import {
   type ClaimHeaderConfig,
   claimHeaderFields,
@@ -44,10 +42,9 @@ import { BadToken, type Token } from '../../kit/auth/token.ts'
 import { algorithmNames, unusable } from '../../kit/auth/token-algorithms.ts'
 import { TokenCache } from '../../kit/auth/token-cache.ts'
 import { isTime, validateTimeClaims } from '../../kit/auth/token-times.ts'
-import { spellingsOf } from '../../kit/header-spelling.ts'
-import { queryValues } from '../../kit/query.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { jwtSecrets } from './jwt-secrets.ts'
+import { findToken, type TokenLocations } from './token-locations.ts'
 import { verifierOf } from './verifiers.ts'
 
 const { anonymous, realm } = authenticationFields
@@ -63,6 +60,10 @@ export const jwt = defineShippedPlugin({
   priority: 1450,
   traits: {
     role: 'identifies',
+    describeStricterCheck: ({ claims_to_verify }) =>
+      stringsIn(claims_to_verify).includes('exp')
+        ? undefined
+        : 'expired tokens are rejected: issue tokens without exp if they should not expire',
     credentialNames: ({ header_names, uri_param_names }) =>
       [header_names ?? [], uri_param_names ?? [], 'cookie'].flat() as string[],
     plainFields: [
@@ -105,7 +106,7 @@ export const jwt = defineShippedPlugin({
           ),
           claims_to_verify: described(
             set(text({ one_of: ['exp', 'nbf'] })),
-            'The time claims that a token must have and that are verified: `exp` (expiration) and `nbf` (not before).',
+            'The time claims that a token must have: `exp` (expiration) and `nbf` (not before). A claim that a token has is always checked.',
           ),
           run_on_preflight: runOnPreflight,
           maximum_expiration: described(
@@ -160,8 +161,7 @@ export const jwt = defineShippedPlugin({
         if (verify === unusable) return invalid('Invalid key/secret', credential)
         if (!tokens.isSigned(token, verify)) return invalid('Invalid signature', credential)
         const errors = validateClaims(token, config, host.clock.now())
-        if (errors)
-          return new Denial(errors, invalidToken, describeClaimErrors(errors), { credential, isProven: true })
+        if (errors) return untimely(errors, credential)
         request.callerToken = token.text
         request.verifiedJwt = token.text
         if (config.upstream_headers_names) passClaims(request, config, token.claims)
@@ -212,10 +212,7 @@ const forwardedClaimsOf = memoize((config: ClaimHeaderConfig) =>
   }),
 )
 
-interface TokenConfig extends JsonObject, ClaimHeaderConfig {
-  readonly uri_param_names: readonly string[] | null
-  readonly cookie_names: readonly string[] | null
-  readonly header_names: readonly string[] | null
+interface TokenConfig extends JsonObject, ClaimHeaderConfig, TokenLocations {
   readonly key_claim_name: string | null
   readonly secret_is_base64: boolean
   readonly claims_to_verify: readonly ('exp' | 'nbf')[] | null
@@ -225,28 +222,27 @@ interface TokenConfig extends JsonObject, ClaimHeaderConfig {
 const invalidToken = 'error="invalid_token"'
 
 function invalid(message: string, credential?: Row): Denial {
-  return new Denial({ message }, invalidToken, undefined, credential && { credential, isProven: false })
+  return new Denial(
+    { message },
+    { parameter: invalidToken, claimed: credential && { credential, isProven: false } },
+  )
 }
 
-/**
- * The same token may appear in several locations, but different tokens are rejected: the upstream might read
- * a token that was not verified.
- */
+function untimely(errors: JsonObject, credential: Row): Denial {
+  const errorText = Object.entries(errors)
+    .map(([claim, error]) => `${claim}: ${error}`)
+    .join(', ')
+  return new Denial(errors, { parameter: invalidToken, errorText, claimed: { credential, isProven: true } })
+}
+
 function readToken(
   request: InternalRequest,
-  { uri_param_names, cookie_names, header_names }: TokenConfig,
+  config: TokenConfig,
   tokens: TokenCache,
 ): ReturnType<TokenCache['read']> | Denial {
-  const cookies = cookie_names?.length ? request.headers.all('Cookie') : []
-  const [token, ...others] = new Set([
-    ...(uri_param_names ?? []).flatMap((name) => queryValues(request.query, name).filter(Boolean)),
-    ...(cookie_names ?? []).flatMap((name) => cookieInAnyCase(cookies, name) ?? []),
-    ...(header_names ?? [])
-      .flatMap(spellingsOf)
-      .flatMap((name) => bearerTokens(request, name, afterOtherText)),
-  ])
+  const token = findToken(request, config)
   if (token === undefined) return new Denial({ message: 'Unauthorized' })
-  if (others.length > 0) return invalid('Multiple tokens provided')
+  if (token === null) return invalid('Multiple tokens provided')
   try {
     return tokens.read(token)
   } catch (error) {
@@ -271,11 +267,4 @@ function validateClaims({ claims }: Token, config: TokenConfig, nowMs: number): 
   if (errors || maxSeconds === 0) return errors
   const expiresInTime = isTime(claims.exp) && claims.exp - nowMs / 1000 <= maxSeconds
   return expiresInTime ? undefined : { exp: 'exceeds maximum allowed expiration' }
-}
-
-/** Returns a message such as `exp: token expired`. */
-function describeClaimErrors(errors: JsonObject): string {
-  return Object.entries(errors)
-    .map(([claim, error]) => `${claim}: ${error}`)
-    .join(', ')
 }

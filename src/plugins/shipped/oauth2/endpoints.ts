@@ -1,6 +1,6 @@
 // The two OAuth endpoints and the checks that they share.
 import { forwardedScheme } from '../../../base/http/forwarded-proto.ts'
-import type { Json } from '../../../base/json.ts'
+import type { Json, Row } from '../../../base/json.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { isSameSecret } from './client.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
@@ -42,18 +42,32 @@ export function scopesOf({
   parameters,
 }: EndpointRequest): { readonly scope: string | null } | OAuthError {
   const available = config.scopes as readonly string[] | null | undefined
-  const requested = available
-    ? [...new Set(parameters.values.scope?.split(/\s+/).filter((name) => name !== ''))]
-    : []
+  const requested = available ? scopeNames(parameters.values.scope) : []
   const unknown = requested.find((name) => !available?.includes(name))
   if (unknown !== undefined) return oauthErrors.scope(unknown)
   if (requested.length === 0 && config.mandatory_scope === true) return oauthErrors.noScope
   return { scope: requested.length > 0 ? requested.join(' ') : null }
 }
 
-/** False if one of a token's scopes has been removed from the configuration since the token was issued. */
-export function areScopesAvailable({ config }: EndpointRequest, scope: Json | undefined): boolean {
+/**
+ * Returns the scope columns of the token that replaces `token`. The access token gets the requested scopes, and
+ * the refresh token keeps all that were granted (RFC 6749, 6).
+ */
+export function refreshedScopes({ config, parameters }: EndpointRequest, token: Row): Row | OAuthError {
   const available = config.scopes as readonly string[] | null | undefined
-  if (!available || typeof scope !== 'string') return true
-  return scope.split(/\s+/).every((name) => name === '' || available.includes(name))
+  const grantedScope = token.refresh_scope ?? token.scope ?? null
+  const granted = scopeNames(grantedScope)
+  const requested = available || granted.length > 0 ? scopeNames(parameters.values.scope) : []
+  const excess = requested.find((name) => !granted.includes(name))
+  if (excess !== undefined) return oauthErrors.scope(excess)
+  const isNarrower = requested.length > 0 && requested.length < granted.length
+  if (available && (isNarrower ? requested : granted).some((name) => !available.includes(name)))
+    return oauthErrors.lostScope
+  return isNarrower
+    ? { scope: requested.join(' '), refresh_scope: grantedScope }
+    : { scope: grantedScope, refresh_scope: null }
+}
+
+function scopeNames(scope: Json | undefined): string[] {
+  return typeof scope === 'string' ? [...new Set(scope.split(/\s+/).filter((name) => name !== ''))] : []
 }

@@ -9,7 +9,7 @@ import { hasExpired } from '../../kit/auth/authenticator.ts'
 import type { GrantReceiver } from './grant-binding.ts'
 import type { OAuthModel } from './model.ts'
 import type { OAuthConfig } from './oauth2-fields.ts'
-import type { OAuthError } from './responses.ts'
+import { isOAuthError, type OAuthError } from './responses.ts'
 
 /** Client, user and scope of a code or token. */
 export interface Grant {
@@ -24,8 +24,11 @@ export interface GrantRequest extends GrantReceiver {
   readonly once: AccessTools['once']
 }
 
-/** Checks the row of a code or token before it is used up. */
-type Validate = (grant: Row) => OAuthError | undefined
+/**
+ * Checks the row of a code or token before it is used up. May return the columns in which the new token
+ * differs from it.
+ */
+type Validate = (grant: Row) => OAuthError | Row | undefined
 
 /** The new token, the error of `Validate`, or null if there is no such grant. */
 type Exchanged = Promise<Row | OAuthError | null>
@@ -92,14 +95,15 @@ export class GrantStore {
     context: GrantRequest,
     from: Table,
     where: Where,
-    values: Row,
+    fields: Row,
     validate: Validate,
   ): Exchanged {
     const { writer } = this.#host
     const grant = await writer.read(from, where)
     if (!grant || !this.#model.mayExchange(context, grant)) return null
-    const error = validate(grant)
-    if (error) return error
+    const result = validate(grant) ?? {}
+    if (isOAuthError(result)) return result
+    const values = { ...fields, ...result }
     const isReused = values.refresh_token === where.refresh_token
     return isReused
       ? this.#renewInPlace(grant, where, values)

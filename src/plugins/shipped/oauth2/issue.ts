@@ -3,7 +3,7 @@ import type { Row } from '../../../base/json.ts'
 import type { PluginAnswer } from '../../api/request.ts'
 import { authenticateClient, presentedClient } from './client.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
-import { areScopesAvailable, hasProvisionKey, scopesOf, validateRequest, validateUser } from './endpoints.ts'
+import { hasProvisionKey, refreshedScopes, scopesOf, validateRequest, validateUser } from './endpoints.ts'
 import { validateProof, validateVerifier } from './pkce.ts'
 import { isRegistered, type Parameters } from './redirect.ts'
 import { clientChallenge, endpointResponse, isOAuthError, type OAuthError, oauthErrors } from './responses.ts'
@@ -63,8 +63,8 @@ const byCode: GrantType = async (context, client) => {
 const byRefreshToken: GrantType = async (context, client) => {
   const { refresh_token } = context.parameters.values
   if (refresh_token === undefined) return oauthErrors.refreshToken
-  const token = await context.grants.refresh(context, client, refresh_token, ({ scope }) =>
-    !context.model.hasPkce || areScopesAvailable(context, scope) ? undefined : oauthErrors.lostScope,
+  const token = await context.grants.refresh(context, client, refresh_token, (row) =>
+    context.model.hasPkce ? refreshedScopes(context, row) : undefined,
   )
   return token ?? { ...oauthErrors.refreshToken, error: context.model.grantError }
 }
@@ -73,6 +73,8 @@ const byRefreshToken: GrantType = async (context, client) => {
 const byClientCredentials: GrantType = async (context, client) => {
   if (context.config.enable_client_credentials !== true) return oauthErrors.grantType
   const { authenticated_userid: userId = null } = context.parameters.values
+  // A public client has no secret, so anyone who knows its id could get a token (RFC 6749, 4.4).
+  if (userId === null && client.client_type === 'public') return oauthErrors.publicClient
   if (userId !== null && !hasProvisionKey(context)) return context.model.wrongProvisionKey
   return createToken(context, client, userId, false)
 }

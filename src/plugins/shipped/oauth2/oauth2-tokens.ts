@@ -7,7 +7,7 @@ export const oauth2Tokens: Entity = {
   name: 'oauth2_tokens',
   description:
     'An access token that the oauth2 plugin issued to an application, usually with a refresh token. Deleting it revokes both.',
-  plainFields: ['authenticated_userid', 'scope'],
+  plainFields: ['authenticated_userid', 'scope', 'refresh_scope'],
   key: 'access_token',
   isIssued: true,
   expires: true,
@@ -31,6 +31,10 @@ export const oauth2Tokens: Entity = {
     refresh_token: described(
       text({ required: false, unique: true, format: literalSecret }),
       'The token that the application can exchange for a new access token.',
+    ),
+    refresh_scope: described(
+      text({ isShownIfSet: true }),
+      "The refresh token's scopes, if the application has requested fewer for the access token.",
     ),
   },
 }

@@ -232,7 +232,7 @@ const globalTokenDenied = denial(
 function denial(description: string): Denial {
   return new Denial(
     { ...oauthError('invalid_token', description) },
-    challengeParameters('invalid_token', invalidTokenMessage),
+    { parameter: challengeParameters('invalid_token', invalidTokenMessage) },
   )
 }
 

@@ -29,6 +29,7 @@ export const oauthErrors = {
   ),
   code: oauthError('invalid_request', 'Invalid code'),
   publicSecret: oauthError('invalid_request', 'client_secret is disallowed for public clients'),
+  publicClient: oauthError('unauthorized_client', 'client_credentials requires client_type confidential'),
   lostScope: oauthError('invalid_scope', 'Scope mismatch'),
   refreshToken: oauthError('invalid_request', 'Invalid refresh_token'),
   request: (description: string) => oauthError('invalid_request', description),

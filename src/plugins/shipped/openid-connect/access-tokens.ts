@@ -20,7 +20,7 @@ import type { Caller } from '../../kit/openid/issuer-client.ts'
 import { IssuerClient } from '../../kit/openid/issuer-client.ts'
 import { type Issuers, isAllowedIssuer } from '../../kit/openid/issuers.ts'
 import { queryValues, withoutParameter } from '../../kit/query.ts'
-import { type Settings, uses } from './settings.ts'
+import { acceptsTokens, type Settings, uses } from './settings.ts'
 import { isAtJwt, validateIntrospected, validateSigned } from './token-kinds.ts'
 
 /** The caller, or the reason why its token is rejected. */
@@ -65,10 +65,12 @@ export class AccessTokens {
     if (typeof screened === 'string') return screened
     if (screened) return this.#verifySigned(screened, settings)
     return andThen(this.#introspected(text, settings, request), ({ outcome }) =>
-      typeof outcome === 'string'
-        ? outcome
-        : (validateTimes(outcome.claims, settings, this.#clock.now()) ?? outcome),
+      typeof outcome === 'string' ? outcome : (this.#validateClaims(outcome.claims, settings) ?? outcome),
     )
+  }
+
+  #validateClaims(claims: JsonObject, settings: Settings): string | undefined {
+    return validateTimes(claims, settings, this.#clock.now()) ?? settings.validateAudience(claims)
   }
 
   /**
@@ -86,7 +88,7 @@ export class AccessTokens {
     // The token's kind is validated only once, since only a token of an accepted kind gets an entry in
     // `#callers`.
     const error = this.#callers.has(token.claims) ? undefined : validateSigned(token)
-    return error ?? validateTimes(token.claims, settings, this.#clock.now()) ?? token
+    return error ?? this.#validateClaims(token.claims, settings) ?? token
   }
 
   #verifySigned(token: Token, settings: Settings): TokenResult | Promise<TokenResult> {
@@ -156,7 +158,7 @@ export class AccessTokens {
 
 /** Returns the distinct tokens of the request. */
 export function tokensOf(request: PluginRequest, settings: Settings): string[] | Promise<string[]> {
-  if (!uses(settings, 'bearer') && !uses(settings, 'introspection')) return []
+  if (!acceptsTokens(settings)) return []
   const locations = settings.bearer_token_param_type
   const inHeader = locations.includes('header') ? bearerTokens(request) : []
   const tokens =

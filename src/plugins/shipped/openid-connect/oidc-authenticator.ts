@@ -49,7 +49,6 @@ interface Access {
 }
 
 const noToken = new Denial({ message: 'Unauthorized' })
-const invalidToken = new Denial({ message: 'Unauthorized' }, 'error="invalid_token"')
 const unknownCallbackMessage = 'This browser has not begun this sign-in, or it took too long'
 
 const identityHeadersOf = memoize(({ upstream_headers_names, headers }: Settings) => [
@@ -238,7 +237,8 @@ export class OidcAuthenticator {
     const { explain } = access.tools
     if (explain) explain(`the token is refused: ${reason}`)
     else this.#rejections.add(access.settings.issuer, reason)
-    return this.#identify(access, invalidToken)
+    const details = { parameter: 'error="invalid_token"', reason }
+    return this.#identify(access, new Denial(noToken.body, details))
   }
 
   #withoutToken(access: Access): Outcome {

@@ -32,7 +32,7 @@ import {
   url,
 } from './openid-fields.ts'
 import { openPhases } from './phases.ts'
-import { encodedJson, type Settings, settingsOf, type UpstreamHeader } from './settings.ts'
+import { audienceCheck, encodedJson, type Settings, settingsOf, type UpstreamHeader } from './settings.ts'
 import { hasAudience } from './token-kinds.ts'
 
 const yesOrNo = (defaultValue: 'yes' | 'no') => text({ one_of: ['yes', 'no'], default: defaultValue })
@@ -69,7 +69,7 @@ const oidcFields = {
   ),
   bearer_jwt_auth_allowed_auds: described(
     list(text()),
-    'The audiences that `bearer_jwt_auth_enable` accepts. The default is `client_id`.',
+    'The audiences of bearer tokens. With `bearer_jwt_auth_enable`, they replace `client_id`. Otherwise, they are accepted in addition to it.',
   ),
   bearer_jwt_auth_signing_algs: described(
     list(text(), { ...required, default: ['RS256'] }),
@@ -166,6 +166,7 @@ export const oidc = defineShippedPlugin({
   priority: 1000,
   traits: {
     role: 'identifies',
+    describeStricterCheck: (config) => describeStricterCheck(config as OidcConfig),
     plainFields: [
       'discovery',
       'introspection_endpoint',
@@ -207,14 +208,16 @@ export const oidc = defineShippedPlugin({
 })
 
 function warningOf(config: OidcConfig): string | undefined {
-  const methods = methodsOf(config)
-  if (
-    methods.includes('introspection') ||
-    (methods.includes('bearer') && config.bearer_jwt_auth_enable !== 'yes')
-  )
-    return 'tokens that the issuer issued for any other application are accepted: use only bearer_jwt_auth_enable, or use openid-connect with audience_required'
-  return config.use_jwks === 'yes' && !methods.includes('bearer')
+  return config.use_jwks === 'yes' && !methodsOf(config).includes('bearer')
     ? 'use_jwks has no effect without introspection_endpoint or bearer_only'
+    : undefined
+}
+
+function describeStricterCheck(config: OidcConfig): string | undefined {
+  const methods = methodsOf(config)
+  return methods.includes('introspection') ||
+    (methods.includes('bearer') && config.bearer_jwt_auth_enable !== 'yes')
+    ? 'bearer tokens must be issued for client_id: set bearer_jwt_auth_allowed_auds to accept those of other clients'
     : undefined
 }
 
@@ -237,6 +240,10 @@ function translate(config: OidcConfig): Settings {
     // The community plugin uses this setting for ID tokens, so those are accepted too.
     mismatchOf:
       config.bearer_jwt_auth_enable === 'yes' ? (token) => mismatchOf(token, config) : settings.mismatchOf,
+    validateAudience: audienceCheck(
+      [config.client_id, ...(config.bearer_jwt_auth_allowed_auds ?? [])],
+      'bearer_jwt_auth_allowed_auds',
+    ),
     isLogout: (_method, path) => path === config.logout_path,
     logoutPage: page === null ? undefined : { url: page, getsIdToken },
   }

@@ -6,14 +6,12 @@ import { notForConsumers, record } from '../../../model/fields.ts'
 import type { Alias } from '../../../model/schema.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { validateClaimHeaders } from '../../kit/auth/claim-headers.ts'
-import { clientIdOf } from '../../kit/openid/issuer-settings.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { kongFields } from './kong-fields.ts'
 import { type OpenidConfig, openidFields } from './openid-fields.ts'
 import { openidTraits } from './openid-traits.ts'
 import { openPhases } from './phases.ts'
-import { requirements, settingsOf, uses } from './settings.ts'
-import { clientClaims } from './token-kinds.ts'
+import { acceptsTokens, settingsOf, uses } from './settings.ts'
 
 /** These fields are lists in Kong, but users often write a single string, which is accepted too. */
 const singleValues = ['client_id', 'client_secret', 'client_auth', 'redirect_uri'].map(
@@ -54,7 +52,6 @@ export const openidConnect = defineShippedPlugin({
           const error = validateConfig(config as OpenidConfig)
           return error === undefined ? undefined : new Fault('plugin', error)
         },
-        warn: (config: Json) => warningOf(config as OpenidConfig),
       }),
     },
   },
@@ -76,25 +73,6 @@ function validateConfig(config: OpenidConfig): string | undefined {
   if (error) return error
   if ((names?.length ?? 0) !== (values?.length ?? 0))
     return 'authorization_query_args_names and authorization_query_args_values must have the same length'
-  if (uses(config, 'bearer') || uses(config, 'introspection') || uses(config, 'session')) return undefined
+  if (acceptsTokens(config) || uses(config, 'session')) return undefined
   return 'no caller would be able to authenticate: auth_methods requires bearer, or a client_id with session or introspection'
-}
-
-function warningOf(config: OpenidConfig): string | undefined {
-  if (!uses(config, 'bearer') && !uses(config, 'introspection')) return undefined
-  const audiences = requiredOf(config, 'aud')
-  if (audiences.length === 0 && clientClaims.every((claim) => requiredOf(config, claim).length === 0))
-    return 'tokens that the issuer issued for any other application are accepted: set audience_required for the aud claim, or remove bearer and introspection from auth_methods'
-  const clientId = clientIdOf(config) ?? ''
-  const isIntended = config.require_at_jwt || config.id_token_audiences?.includes(clientId)
-  return uses(config, 'bearer') && audiences.includes(clientId) && !isIntended
-    ? "this client's ID tokens are accepted as bearer tokens unless the issuer marks them: require an audience other than client_id, set require_at_jwt, or remove bearer from auth_methods"
-    : undefined
-}
-
-/** Returns the entries that the configuration requires of a claim, by any of its lists. */
-function requiredOf(config: OpenidConfig, claim: string): string[] {
-  return requirements.flatMap((kind) =>
-    config[`${kind}_claim`].join('.') === claim ? (config[`${kind}_required`] ?? []) : [],
-  )
 }

@@ -76,7 +76,7 @@ export const openidFields = {
   ),
   client_id: described(
     list(text({ referenceable: true }), { len_max: 1 }),
-    "The gateway's client id at the issuer. Required for sign-in and introspection.",
+    "The gateway's client id at the issuer. Required for sign-in and introspection. Without `audience_required`, bearer tokens must be issued for this client.",
   ),
   client_secret: described(list(secret, { len_max: 1 }), "The gateway's client secret at the issuer."),
   client_auth: described(
@@ -122,8 +122,8 @@ export const openidFields = {
   ),
   cache_introspection: described(flag(true), 'Caches introspection results.'),
   cache_ttl: described(
-    seconds(3600),
-    "How long an introspection result is cached, in seconds. It is never cached past the token's expiry.",
+    { ...seconds(60), hasNewDefault: true },
+    "How long an introspection result is cached, in seconds, and thus how long a revoked token can work. It is never cached past the token's expiry.",
   ),
   scopes: described(
     list(text(), { default: ['openid'] }),

@@ -1,10 +1,25 @@
 // The traits of openid-connect, which secret masking, undo and configuration files need.
+import type { JsonObject } from '../../../base/json.ts'
 import { anyValue, equals } from '../../../model/edition-defaults.ts'
 import type { PluginTraits } from '../../../model/plugin-traits.ts'
+import { clientIdOf } from '../../kit/openid/issuer-settings.ts'
+import type { OpenidConfig } from './openid-fields.ts'
+import { acceptsTokens, requiresAudience } from './settings.ts'
 
 export const openidTraits: PluginTraits = {
   role: ({ consumer_claim }) =>
     (consumer_claim as string[] | null)?.length ? 'finds-consumers' : 'identifies',
+  findUnsafe: (config) =>
+    audienceSourceOf(config) === 'none'
+      ? {
+          field: 'audience_required',
+          reason: "bearer tokens are rejected until you set your API's audience here, or set client_id",
+        }
+      : undefined,
+  describeStricterCheck: (config) =>
+    audienceSourceOf(config) === 'client'
+      ? 'bearer tokens must be issued for client_id: set audience_required to accept those of other clients'
+      : undefined,
   plainFields: [
     'issuer',
     'issuers_allowed',
@@ -61,4 +76,11 @@ export const openidTraits: PluginTraits = {
     'config.session_memcache_socket': anyValue,
     'config.session_redis_cluster_maxredirections': anyValue,
   },
+}
+
+/** Returns what bearer tokens are compared with, if the configuration accepts them and requires no audience. */
+function audienceSourceOf(given: JsonObject): 'client' | 'none' | undefined {
+  const config = given as OpenidConfig
+  if (!acceptsTokens(config) || requiresAudience(config)) return undefined
+  return clientIdOf(config) === undefined ? 'none' : 'client'
 }

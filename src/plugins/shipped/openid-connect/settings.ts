@@ -7,7 +7,7 @@ import type { Token } from '../../kit/auth/token.ts'
 import type { Caller } from '../../kit/openid/issuer-client.ts'
 import { clientIdOf, type IssuerSettings } from '../../kit/openid/issuer-settings.ts'
 import type { OpenidConfig } from './openid-fields.ts'
-import { hasAudience, isIdToken } from './token-kinds.ts'
+import { clientClaims, hasAudience, isIdToken } from './token-kinds.ts'
 
 export type UpstreamHeader = readonly [name: string, valueFor: (caller: Caller) => string | undefined]
 
@@ -22,6 +22,8 @@ export interface Settings extends OpenidConfig, Pick<IssuerSettings, 'isUserInfo
    * rejects ID tokens.
    */
   readonly mismatchOf: (token: Token) => string | undefined
+  /** Returns why the claims of a bearer token are not meant for this gateway, or undefined. */
+  readonly validateAudience: (claims: JsonObject) => string | undefined
   readonly isLogout: (method: string, path: string) => boolean
   /**
    * True for the `oidc` plugin, which is compatible with the community plugin's redirect URIs, claims and
@@ -37,6 +39,7 @@ export const requirements = ['audience', 'scopes', 'roles', 'groups'] as const
 
 export function settingsOf(config: OpenidConfig): Settings {
   const { logout_uri_suffix: suffix, logout_methods } = config
+  const clientId = clientIdOf(config)
   return {
     ...config,
     search_user_info: config.search_user_info || config.upstream_user_info_header !== null,
@@ -44,12 +47,39 @@ export function settingsOf(config: OpenidConfig): Settings {
     headers: headersOf(config),
     skips: (request) => !config.run_on_preflight && skipsAsPreflight(request),
     mismatchOf: (token) =>
-      isIdToken(token) && !hasAudience(token.claims, config.id_token_audiences)
-        ? 'it is an ID token'
+      isIdToken(token, clientId) && !hasAudience(token.claims, config.id_token_audiences)
+        ? 'it is an ID token, and its audience is not in id_token_audiences'
         : undefined,
+    validateAudience: requiresAudience(config)
+      ? () => undefined
+      : audienceCheck(clientId === undefined ? [] : [clientId], 'audience_required'),
     isLogout: (method, path) =>
       suffix !== null && path.endsWith(suffix) && logout_methods.some((one) => one === method),
   }
+}
+
+/**
+ * True if a `_required` field decides which applications' tokens are accepted. Requiring `iss` accepts them
+ * all.
+ */
+export function requiresAudience(config: OpenidConfig): boolean {
+  return requirements.some(
+    (kind) =>
+      config[`${kind}_required`]?.length &&
+      ['aud', 'iss', ...clientClaims].includes(config[`${kind}_claim`].join('.')),
+  )
+}
+
+/**
+ * An issuer signs the tokens of all its applications with the same keys (RFC 9068, 4; RFC 8725, 3.9).
+ * @param field  the field that accepts other names
+ */
+export function audienceCheck(names: readonly string[], field: string): Settings['validateAudience'] {
+  const reason = `it was issued for another application; to accept it, add its audience to ${field}`
+  return (claims) =>
+    hasAudience(claims, names) || clientClaims.some((claim) => names.includes(claims[claim] as string))
+      ? undefined
+      : reason
 }
 
 function headersOf(config: OpenidConfig): UpstreamHeader[] {
@@ -65,6 +95,10 @@ function headersOf(config: OpenidConfig): UpstreamHeader[] {
 
 export function encodedJson(claims: JsonObject): string {
   return Buffer.from(JSON.stringify(claims)).toString('base64')
+}
+
+export function acceptsTokens(config: OpenidConfig): boolean {
+  return uses(config, 'bearer') || uses(config, 'introspection')
 }
 
 /** All methods but `bearer` need a client at the issuer. */

@@ -39,10 +39,26 @@ export function validateIntrospected(claims: JsonObject): string | undefined {
 }
 
 /** An ID token proves a sign-in to one client and grants no access; a logout even puts it into a URL. */
-export const isIdToken = memoize((token: Token): boolean => {
+export function isIdToken(token: Token, clientId?: string): boolean {
+  const kind = kindOf(token)
+  return (
+    kind === 'id' || (kind === 'sign-in' && clientId !== undefined && hasAudience(token.claims, [clientId]))
+  )
+}
+
+/** A refreshed ID token has no nonce, but still describes the sign-in (OpenID Connect Core, 12.2). */
+const signInClaims = ['auth_time', 'sid', 'acr', 'amr']
+/** No ID token has one of these. */
+const accessClaims = ['scope', 'scp', 'client_id', 'cid', 'appid', 'azpacr']
+
+const kindOf = memoize((token: Token): 'id' | 'sign-in' | 'access' => {
   const { header, claims } = token
-  if (typesOf(claims, header).some((type) => idType.test(type))) return true
-  return !isAtJwt(token) && claims.typ !== 'Bearer' && looksLikeIdToken(claims)
+  const types = typesOf(claims, header)
+  if (types.some((type) => idType.test(type))) return 'id'
+  if (isAtJwt(token) || claims.typ === 'Bearer') return 'access'
+  if (looksLikeIdToken(claims)) return 'id'
+  const has = (claim: string) => claims[claim] !== undefined
+  return types.length === 0 && signInClaims.some(has) && !accessClaims.some(has) ? 'sign-in' : 'access'
 })
 
 export function isAtJwt({ header: { typ } }: Token): boolean {

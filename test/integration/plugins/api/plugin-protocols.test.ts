@@ -405,7 +405,7 @@ for (const [title, send] of Object.entries(protocols))
       judge.answer = ({ headers }, response) =>
         response.writeHead(headers.authorization ? 200 : 401).end('not yet')
       issuer = await new ScriptedIssuer().start()
-      issuer.opaque = { good: { active: true, token_type: 'Bearer', sub: 'bob' } }
+      issuer.opaque = { good: { active: true, token_type: 'Bearer', sub: 'bob', aud: 'gateway' } }
       grpc = await new GrpcServer().start()
       udp = await new UdpSink().start()
       folder = await mkdtemp(join(tmpdir(), 'troop-plugins-'))

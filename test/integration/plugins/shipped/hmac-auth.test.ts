@@ -106,14 +106,34 @@ describe('hmac-auth for a route', () => {
     expect(await outcome({ authorization: sign('sha256', 'x-date', 'x-date:') })).equal(noDate)
   })
 
-  it('compares the body with its digest', async () => {
+  const digestOf = (algorithm: string, body: string) => createHash(algorithm).update(body).digest('base64')
+  const signedWith = (name: string, value: string) => ({
+    [name]: value,
+    authorization: sign('sha256', `date ${name}`, `date: ${date}\n${name}: ${value}`),
+  })
+
+  it('compares the body with a signed digest, in the forms of RFC 3230 and RFC 9530', async () => {
+    await setup.add('hmac-auth')
+    const [sha256, sha512] = [digestOf('sha256', 'one'), digestOf('sha512', 'one')]
+    for (const signed of [
+      signedWith('digest', `SHA-256=${sha256}`),
+      signedWith('Digest', `unixsum=30637, sha-512=${sha512}`),
+      signedWith('content-digest', `sha-256=:${sha256}:, sha-512=:${sha512}:`),
+    ]) {
+      expect(await outcome(signed, '/', 'one')).equal('bob')
+      expect(await outcome(signed, '/', 'two')).equal(mismatch)
+      expect(await outcome(signed)).equal(mismatch)
+    }
+    expect(await outcome(signedWith('digest', 'unixsum=30637'), '/', 'one')).equal(mismatch)
+  })
+
+  it('requires a signed digest for a body with validate_request_body', async () => {
     await setup.add('hmac-auth', { validate_request_body: true })
-    const digest = `SHA-256=${createHash('sha256').update('{"a":1}').digest('base64')}`
-    const signed = { digest, authorization: sign('sha256', 'digest', `digest: ${digest}`) }
-    expect(await outcome(signed, '/', '{"a":1}')).equal('bob')
-    expect(await outcome(signed, '/', '{"a":2}')).equal(mismatch)
+    const digest = `SHA-256=${digestOf('sha256', 'one')}`
+    expect(await outcome(signedWith('digest', digest), '/', 'one')).equal('bob')
     const authorization = sign('sha256', 'date', `date: ${date}`)
     expect(await outcome({ authorization })).equal('bob')
-    expect(await outcome({ authorization }, '/', 'x')).equal(mismatch)
+    expect(await outcome({ authorization }, '/', 'one')).equal(mismatch)
+    expect(await outcome({ authorization, digest }, '/', 'one')).equal(mismatch)
   })
 })

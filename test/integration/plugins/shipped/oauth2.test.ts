@@ -285,6 +285,35 @@ describe('oauth2 for a route', () => {
     expect(await exchange({ grant_type: 'refresh_token', refresh_token })).equal(200)
   })
 
+  for (const reuse_refresh_token of [false, true])
+    it(`narrows only the access token in a refresh with a scope, with reuse_refresh_token=${reuse_refresh_token}`, async () => {
+      configure({ reuse_refresh_token, scopes: ['mail', 'phone', 'admin'] })
+      let [, issued] = await token({ ...byPassword, scope: 'mail phone' })
+      const refresh = async (parameters: Parameters) => {
+        const refresh_token = String(issued.refresh_token)
+        const [, body] = await token({ ...app, grant_type: 'refresh_token', refresh_token, ...parameters })
+        if (body.error) return body.error
+        issued = body
+        return seen(await use(issued.access_token))['x-authenticated-scope']
+      }
+      expect(await refresh({ scope: 'mail' })).equal('mail')
+      expect(await refresh({ scope: 'mail admin' })).equal('invalid_scope')
+      expect(await refresh({ scope: 'phone phone' })).equal('phone')
+      expect(await refresh({})).equal('mail phone')
+    })
+
+  it('ignores the scope of a refresh if the plugin has no scopes', async () => {
+    configure({ scopes: null })
+    const refresh_token = String((await token({ ...byPassword, scope: 'any' }))[1].refresh_token)
+    expect(await exchange({ grant_type: 'refresh_token', refresh_token, scope: 'any' })).equal(200)
+  })
+
+  it('issues no token for the id of a public client alone', async () => {
+    addClient({ client_id: 'phone', client_type: 'public' })
+    const [status, { error }] = await token({ grant_type: 'client_credentials', client_id: 'phone' })
+    expect([status, error]).deep.equal([400, 'unauthorized_client'])
+  })
+
   it('accepts a secret that is stored as a hash', async () => {
     const client_secret = await hashSecret('hidden', systemRandom)
     addClient({ client_id: 'hashed', client_secret, hash_secret: true })

@@ -303,7 +303,7 @@ describe('sign-in by OpenID Connect', () => {
 
     it('introspects an opaque token once within cache_ttl, and rejects refresh tokens', async () => {
       await configure({ cache_ttl: 60 })
-      const active = { active: true, sub: 'ann' }
+      const active = { active: true, sub: 'ann', client_id: 'gateway' }
       issuer.opaque = {
         good: { ...active, token_type: 'Bearer' },
         untyped: active,
@@ -320,7 +320,7 @@ describe('sign-in by OpenID Connect', () => {
 
     it('counts cache_ttl from the request to the issuer, however late the response is', async () => {
       await configure({ cache_ttl: 60 })
-      issuer.opaque = { good: { active: true, sub: 'ann', token_type: 'Bearer' } }
+      issuer.opaque = { good: { active: true, sub: 'ann', token_type: 'Bearer', aud: 'gateway' } }
       issuer.intercept = ({ url }) => {
         if (url?.endsWith('/introspection')) clock.advance(2000)
         return false
@@ -1188,7 +1188,7 @@ describe('sign-in by OpenID Connect', () => {
 
     it('introspects with bearer_only, and sends its realm', async () => {
       await configure({ bearer_only: 'yes', introspection_endpoint: `${issuer.url}/introspection` })
-      issuer.opaque = { good: { active: true, token_type: 'Bearer', sub: 'ann' } }
+      issuer.opaque = { good: { active: true, token_type: 'Bearer', sub: 'ann', aud: 'gateway' } }
       expect(decoded(seenBy(await plugin.send('/', bearer('good')))['x-userinfo']).sub).equal('ann')
       expect((await plugin.send('/')).headers['www-authenticate']).equal('Bearer realm="kong"')
     })

@@ -2,8 +2,6 @@
 // kinds is reported.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
-import { oidc } from '../../../../src/plugins/shipped/openid-connect/oidc.ts'
-import { openidConnect } from '../../../../src/plugins/shipped/openid-connect/openid-connect.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
@@ -117,9 +115,34 @@ describe('bearer tokens of an OpenID issuer', () => {
     expect((await send('good')).status).equal(401)
   })
 
+  for (const [name, config] of [
+    ['openid-connect', {}],
+    ['openid-connect', { auth_methods: ['introspection'] }],
+    ['oidc', { bearer_only: 'yes' }],
+    ['oidc', { bearer_only: 'yes', use_jwks: 'yes' }],
+  ] as const)
+    it(`pass ${name} with ${JSON.stringify(config)} only if they name its client`, async () => {
+      await start(name, config)
+      const statusOf = async (claims: JsonObject) => {
+        const token = issuer.sign({ aud: 'other', ...claims })
+        issuer.opaque[token] = { active: true, token_type: 'Bearer', sub: 'ann', aud: 'other', ...claims }
+        return (await send(token)).status
+      }
+      for (const claims of [{ aud: ['a', 'gateway'] }, { azp: 'gateway' }, { client_id: 'gateway' }])
+        expect(await statusOf(claims), JSON.stringify(claims)).equal(200)
+      for (const claims of [{ azp: 'other' }, { aud: null }, { aud: 'gateway other' }, { sub: 'gateway' }])
+        expect(await statusOf(claims), JSON.stringify(claims)).equal(401)
+    })
+
+  it("are not the client's own refreshed ID tokens, which have no nonce", async () => {
+    await start('openid-connect', { auth_methods: ['bearer'] })
+    expect((await send(issuer.sign({ auth_time: 1000 }))).status).equal(401)
+    expect((await send(issuer.sign({ auth_time: 1000, scope: 'read' }))).status).equal(200)
+  })
+
   it('need a subject or a client in the result of introspection, which then identifies the caller', async () => {
     await start('openid-connect', {})
-    const active = { active: true, token_type: 'Bearer' }
+    const active = { active: true, token_type: 'Bearer', aud: 'gateway' }
     issuer.opaque = { nameless: active, named: { ...active, azp: 'app' } }
     expect((await send('nameless')).status).equal(401)
     expect(JSON.parse((await send('named')).body).headers['x-credential-identifier']).equal('app')
@@ -160,38 +183,6 @@ describe('bearer tokens of an OpenID issuer', () => {
       ['the issuer reports it as inactive', 1],
       ['it specifies neither a subject nor a client', 2],
       ['it is not valid yet', 1],
-    ])
-  })
-})
-
-describe('the warning about tokens of other applications', () => {
-  function warningOf({ schema }: typeof oidc, given: JsonObject): string {
-    const { fields = {}, warn } = schema?.fields.config ?? {}
-    const defaults = Object.entries(fields).map(([name, field]) => [name, field.default ?? null])
-    return warn?.({ ...Object.fromEntries(defaults), ...given }, 0) ?? 'none'
-  }
-
-  it('stays until openid-connect checks the audience or the client', () => {
-    const cases: [JsonObject, string][] = [
-      [{ audience_claim: ['hd'], audience_required: ['example.test'] }, 'any other application'],
-      [{ audience_required: ['gateway'] }, "this client's ID tokens"],
-      [{ audience_required: ['gateway'], require_at_jwt: true }, 'none'],
-      [{ audience_required: ['api'] }, 'none'],
-      [{ audience_claim: ['client_id'], audience_required: ['gateway'] }, 'none'],
-      [{ auth_methods: ['authorization_code', 'session'] }, 'none'],
-    ]
-    for (const [config, text] of cases)
-      expect(warningOf(openidConnect, { client_id: ['gateway'], ...config }), JSON.stringify(config)).include(
-        text,
-      )
-  })
-
-  it('is given by oidc too', () => {
-    const open: JsonObject[] = [{ bearer_only: 'yes' }, { bearer_only: 'yes', use_jwks: 'yes' }]
-    for (const config of open) expect(warningOf(oidc, config)).include('any other application')
-    expect([warningOf(oidc, {}), warningOf(oidc, { bearer_jwt_auth_enable: 'yes' })]).deep.equal([
-      'none',
-      'none',
     ])
   })
 })

@@ -722,14 +722,18 @@
   https: POST /oauth2/token
   headers: { host: oauth.test, content-type: application/x-www-form-urlencoded }
   body: client_id=cid&client_secret=sec&grant_type=refresh_token&refresh_token=<second refresh token>&scope=phone
-  save: { third access token: body.access_token, third refresh token: body.refresh_token }
   response:
-    status: 200
+    status: 400
     headers:
       cache-control: no-store
       content-type: application/json; charset=utf-8
       pragma: no-cache
-    body: { access_token: <32>, token_type: bearer, expires_in: 7200, refresh_token: <32> }
+    body: { error: invalid_scope, error_description: '"phone" is an invalid scope' }
+
+- https: POST /oauth2/token
+  headers: { host: oauth.test, content-type: application/x-www-form-urlencoded }
+  body: client_id=cid&client_secret=sec&grant_type=refresh_token&refresh_token=<second refresh token>
+  save: { third access token: body.access_token, third refresh token: body.refresh_token }
 
 - name: "oauth2: scope after refresh"
   http: GET /

@@ -31,6 +31,8 @@ describe('signatures of hmac-auth', () => {
     ]
   }
 
+  const signingDate = (names: string, text: string) => signing(`date ${names}`, `date: ${date}\n${text}`)
+
   it('are valid within clock_skew in both directions, by default for 300 seconds', async () => {
     for (const [clock_skew, limit] of [
       [null, 300],
@@ -45,10 +47,12 @@ describe('signatures of hmac-auth', () => {
     }
   })
 
-  it('need exactly one recent date header, even if they do not sign it', async () => {
-    const signature = signing('a', 'a:')
-    for (const name of ['Date', 'X-Date'])
-      expect(await plugin.outcomeWith(name, date, ...signature)).equal('bob')
+  it('must cover exactly one recent date header', async () => {
+    const signature = signing('date', `date: ${date}`)
+    for (const name of ['Date', 'X-Date']) {
+      expect(await plugin.outcomeWith(name, date, ...signing(name, `${name}: ${date}`))).equal('bob')
+      expect(await plugin.outcomeWith(name, date, ...signing('a', 'a:'))).equal(noDate)
+    }
     for (const dates of [[], ['Date', dateAt(-301)], ['Date', 'now'], ['Date', date, 'Date', date]])
       expect(await plugin.outcomeWith(...dates, ...signature), String(dates)).equal(noDate)
     expect(await plugin.outcomeWith('Authorization', 'hmac')).equal(noDate)
@@ -66,13 +70,15 @@ describe('signatures of hmac-auth', () => {
   it('are never valid for an unknown user or a credential without a secret', async () => {
     plugin.add('hmacauth_credentials', { consumer, username: 'empty', secret: '' })
     for (const username of ['empty', 'unknown'])
-      expect(await plugin.outcomeWith('Date', date, ...signing('a', 'a:', username, ''))).equal(unverifiable)
+      expect(await plugin.outcomeWith('Date', date, ...signing('date', `date: ${date}`, username, ''))).equal(
+        unverifiable,
+      )
   })
 
   it('cover the request line in any HTTP version, and its target as the client sent it', async () => {
     const outcomeOf = (line: string) =>
       plugin.outcomeOf(
-        requestWith(['Date', date, ...signing('request-line', line)], {}, { target: '/%C3%A9%41' }),
+        requestWith(['Date', date, ...signingDate('request-line', line)], {}, { target: '/%C3%A9%41' }),
       )
     for (const version of ['1.0', '1.1', '2', '2.0'])
       expect(await outcomeOf(`GET /%C3%A9%41 HTTP/${version}`), version).equal('bob')
@@ -84,7 +90,7 @@ describe('signatures of hmac-auth', () => {
   it('cover all values of a repeated header, however many headers they list', async () => {
     for (const count of [1, 8]) {
       const absent = Array.from({ length: count }, (_, i) => `h${i}`)
-      const signature = signing(
+      const signature = signingDate(
         ['X-A', ...absent].join(' '),
         ['X-A: 1, 2', ...absent.map((name) => `${name}:`)].join('\n'),
       )
@@ -96,7 +102,7 @@ describe('signatures of hmac-auth', () => {
   it('identify their credential to the service, and reach it unless they are hidden', async () => {
     for (const hide_credentials of [false, true]) {
       await plugin.configure({ hide_credentials })
-      const request = requestWith(['Date', date, ...signing('a', 'a:')])
+      const request = requestWith(['Date', date, ...signingDate('a', 'a:')])
       await plugin.outcomeOf(request)
       expect([
         request.headers.get('x-credential-identifier'),

@@ -53,11 +53,43 @@ describe('the access phase of jwt', () => {
     expect(await plugin.outcomeOf(everywhere())).equal('bob')
   })
 
-  it('verifies only the configured times, and allows exactly maximum_expiration', async () => {
-    await plugin.configure({ claims_to_verify: ['nbf'], maximum_expiration: null })
-    expect(await send(tokenOf({ nbf: 100, exp: 1 }))).equal('bob')
+  it('checks each time that a token has, and allows a signer a minute for nbf', async () => {
+    const cases: [JsonObject, string][] = [
+      [{ exp: 101, nbf: 160 }, 'bob'],
+      [{ exp: null, nbf: null }, 'bob'],
+      [{ exp: 100 }, '401 {"exp":"token expired"}'],
+      [{ exp: 0 }, '401 {"exp":"token expired"}'],
+      [{ exp: '99' }, '401 {"exp":"must be a number"}'],
+      [{ nbf: 161 }, '401 {"nbf":"token not valid yet"}'],
+    ]
+    for (const [claims, outcome] of cases) expect(await send(tokenOf(claims))).equal(outcome)
+    await plugin.configure({ claims_to_verify: ['nbf'] })
+    expect(await send(tokenOf({ nbf: 101 }))).include('not valid yet')
+    expect(await send(tokenOf({ nbf: 100, exp: 1 }))).include('expired')
+  })
+
+  it('lets no other token reach the service where it looks for one', async () => {
+    const forged = signedToken(' {"iss":"bobs","admin":true}', 'guess')
+    const outcomeBeside = (value: string) =>
+      plugin.outcomeOf(requestWith(['Authorization', value], { query: `jwt=${good}` }))
+    for (const value of [forged, `Token ${forged}`, `Bearer ${forged} x`])
+      expect(await outcomeBeside(value), value).equal('401 Multiple tokens provided')
+    for (const value of ['Basic dTpw', 'OAuth ya29.a0Ab.c', `Token ${good}`])
+      expect(await outcomeBeside(value), value).equal('bob')
+    await plugin.configure({ cookie_names: ['jwt'] })
+    const request = requestWith([
+      'Cookie',
+      `a=1; jwt=${good}; jwt=${forged}`,
+      'Cookie',
+      `JWT =${forged}; b=2`,
+    ])
+    expect(await plugin.outcomeOf(request)).equal('bob')
+    expect(request.headers.all('cookie')).deep.equal([`a=1; jwt=${good}; b=2`])
+  })
+
+  it('allows exactly maximum_expiration', async () => {
     await plugin.configure({ claims_to_verify: ['exp'], maximum_expiration: 60 })
-    expect(await send(tokenOf({ nbf: 200, exp: 160 }))).equal('bob')
+    expect(await send(tokenOf({ exp: 160 }))).equal('bob')
     expect(await send(tokenOf({ exp: 160.5 }))).include('exceeds maximum')
   })
 

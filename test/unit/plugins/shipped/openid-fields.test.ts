@@ -65,7 +65,7 @@ describe('the configuration of openid-connect', () => {
       search_user_info: false,
       logout_revoke: false,
       cache_introspection: true,
-      cache_ttl: 3600,
+      cache_ttl: 60,
       session_idling_timeout: 900,
       session_rolling_timeout: 3600,
       session_absolute_timeout: 86_400,
@@ -156,21 +156,26 @@ describe('the configuration of openid-connect', () => {
 
   it('warns of risky settings, and of no others', async () => {
     const ofKong = ['password', 'client_credentials', 'userinfo', 'kong_oauth2', 'refresh_token']
-    const [anyApplication, idTokens] = ['any other application', "this client's ID tokens"]
-    const own = { audience_required: ['gateway'] }
     await expectEach(write, 'warnings', [
       [{}, ''],
       [{ ssl_verify: false }, 'anyone who can intercept traffic'],
       [{ session_cookie_same_site: 'Strict' }, 'use Lax'],
       [{ auth_methods: ['bearer', ...ofKong] }, ''],
       [{ auth_methods: ['bearer', 'userinfo', 'password'] }, 'a caller: password, userinfo'],
-      [{ audience_required: null, auth_methods: ['bearer'] }, anyApplication],
-      [{ audience_required: null, auth_methods: ['introspection'] }, anyApplication],
-      [{ audience_claim: ['a', 'ud'] }, anyApplication],
-      [{ audience_required: null, roles_claim: ['azp'], roles_required: ['app'] }, ''],
-      [{ ...own, id_token_audiences: ['other'] }, idTokens],
-      [{ ...own, id_token_audiences: ['gateway'] }, ''],
-      [{ ...own, auth_methods: ['introspection'] }, ''],
+      [{ audience_required: null }, ''],
+    ])
+  })
+
+  it('is rejected if nothing says which applications its bearer tokens are for', () => {
+    const none = { client_id: null, audience_required: null }
+    return expectEach(write, 'refusal', [
+      [none, 'audience_required'],
+      [{ ...none, audience_required: [] }, 'audience_required'],
+      [{ ...none, audience_claim: ['hd'], audience_required: ['example.test'] }, 'audience_required'],
+      [{ ...none, audience_claim: ['iss'], audience_required: [issuer] }, ''],
+      [{ ...none, roles_claim: ['azp'], roles_required: ['app'] }, ''],
+      [{ client_id: null }, ''],
+      [{ audience_required: null }, ''],
     ])
   })
 
@@ -276,7 +281,7 @@ describe('the configuration of openid-connect', () => {
         session_cookie_samesite: 'Lax',
         session_memcache_port: 11_211,
       }
-      expect(await fileErrorsOf('openid-connect', { issuer, ...former })).equal('')
+      expect(await fileErrorsOf('openid-connect', { issuer, client_id: 'gateway', ...former })).equal('')
       expect(await fileErrorsOf('openid-connect', { issuer, session_cookie_httponly: false })).include(
         unsupported,
       )
@@ -333,7 +338,6 @@ describe('the configuration of oidc', () => {
       [{ use_jwks: 'yes' }, 'use_jwks has no effect'],
       [{ use_jwks: 'yes', bearer_jwt_auth_enable: 'yes' }, ''],
       [{ bearer_only: 'yes', bearer_jwt_auth_enable: 'yes' }, ''],
-      [{ introspection_endpoint: issuer, bearer_jwt_auth_enable: 'yes' }, 'any other application'],
       [{ redirect_uri: 'https://app.test' }, 'the issuer receives https://app.test/'],
       [{ redirect_uri: '/callback' }, ''],
     ]))

@@ -19,7 +19,7 @@ import { until } from '../../../support/wait.ts'
 
 const form = ['Content-Type', 'application/x-www-form-urlencoded']
 const script = ['Sec-Fetch-Dest', 'empty']
-const active = { active: true, token_type: 'Bearer', sub: 'ann' }
+const active = { active: true, token_type: 'Bearer', sub: 'ann', client_id: 'gateway' }
 const bearer = (token: string) => ['Authorization', `Bearer ${token}`]
 const locationOf = ({ headers }: Outcome) => String(headers.get('Location'))
 const identified = (request: TypedRowsRequest) => {

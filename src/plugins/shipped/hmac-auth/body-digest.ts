@@ -1,0 +1,44 @@
+// Compares a body with the digests that a signature covers. A signed digest proves nothing until it is
+// compared (RFC 9421, 7.2.8), and anyone can replace an unsigned one.
+import { hash } from 'node:crypto'
+import type { PluginRequest } from '../../api/request.ts'
+import { Denial } from '../../kit/auth/authenticator.ts'
+import { mismatch, type ParsedSignature } from './signature.ts'
+
+export type BodyCheck = Denial | undefined | Promise<Denial | undefined>
+
+/** RFC 3230 and RFC 9530. */
+const digestHeaders = ['digest', 'content-digest']
+
+/** The strongest comes first. */
+const algorithms = { 'sha-512': 'sha512', 'sha-256': 'sha256', sha: 'sha1', md5: 'md5' }
+
+const unsigned = new Denial(mismatch, {
+  reason: "validate_request_body is set, so the client must add digest to its signature's headers",
+})
+const different = new Denial(mismatch, { reason: 'the signed digest is not that of the body' })
+
+/** @param isRequired  whether a body needs a signed digest */
+export function checkBody(
+  request: PluginRequest,
+  { headers }: ParsedSignature,
+  isRequired: boolean,
+): BodyCheck {
+  const fields = digestHeaders
+    .filter((name) => headers.some((signed) => signed.toLowerCase() === name))
+    .flatMap((name) => request.incoming.headers.all(name))
+  if (fields.length === 0 && !isRequired) return undefined
+  return request.readBody().then((body) => {
+    if (fields.length === 0) return body.length === 0 ? undefined : unsigned
+    return isDigestOf(body, fields.join()) ? undefined : different
+  })
+}
+
+/** @param list  such as `SHA-256=<base64>` or `sha-256=:<base64>:, sha-512=:<base64>:` */
+function isDigestOf(body: Buffer, list: string): boolean {
+  for (const [name, algorithm] of Object.entries(algorithms)) {
+    const digest = new RegExp(`(?:^|,)\\s*${name}=:?([^:,\\s]+)`, 'i').exec(list)?.[1]
+    if (digest) return Buffer.from(digest, 'base64').equals(hash(algorithm, body, 'buffer'))
+  }
+  return false
+}

@@ -1,0 +1,105 @@
+// A configuration that a write would reject still opens where a rejection would leave a gateway without any.
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { CommandLine } from '../../support/cli/command-line.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { ScriptedIssuer } from '../../support/plugins/scripted-issuer.ts'
+import { eventually } from '../../support/wait.ts'
+
+describe('an unsafe plugin configuration', () => {
+  const issuer = new ScriptedIssuer()
+  let group: NodeGroup
+  let text: string
+
+  before(() => issuer.start())
+  after(() => issuer.stop())
+  beforeEach(async () => {
+    group = await NodeGroup.make()
+    const route = (name: string, config: object) => ({
+      name,
+      paths: [`/${name}`],
+      plugins: [{ name, config }],
+    })
+    const routes = [
+      route('cors', { credentials: true }),
+      route('openid-connect', { issuer: issuer.url }),
+      route('jwt', {}),
+    ]
+    text = JSON.stringify({
+      _format_version: '3.0',
+      services: [{ name: 'shop', url: group.upstream.url, routes }],
+    })
+  })
+  afterEach(() => group.remove())
+
+  async function expectSafeAndReported(node: NodeProcess): Promise<void> {
+    const { headers } = await node.call('/cors', { headers: { origin: 'https://any.example' } })
+    expect(headers.get('access-control-allow-origin')).equal('*')
+    expect(headers.has('access-control-allow-credentials')).equal(false)
+    const bearer = { authorization: `Bearer ${issuer.sign()}` }
+    expect((await node.call('/openid-connect', { headers: bearer })).status).equal(401)
+    const fields = async () =>
+      (await node.askGateway('GET', '/cluster/problems')).body.data.map(
+        ({ field }: { field: string }) => field,
+      )
+    await eventually(async () =>
+      expect(await fields()).members(['config.origins', 'config.audience_required']),
+    )
+    for (const { id, name } of (await node.askGateway('GET', '/plugins')).body.data) {
+      if (name === 'jwt') continue
+      expect((await node.askGateway('PATCH', `/plugins/${id}`, { enabled: false })).status).equal(200)
+      expect((await node.askGateway('PATCH', `/plugins/${id}`, { enabled: true })).status).equal(400)
+    }
+    await eventually(async () => expect(await fields()).deep.equal([]))
+  }
+
+  it('runs safely if 0.10.0 has stored it', async function () {
+    await using resources = new AsyncDisposableStack()
+    const release = resources.adopt(await checkOutRelease(this, releases['0.10.0']), (made) => made.remove())
+    await group.database.query('drop schema public cascade; create schema public')
+    const old = await group.start({}, { checkout: release.dir })
+    expect((await old.askGateway('POST', '/config', { config: text })).status).equal(201)
+    const node = await group.start()
+    await expectSafeAndReported(node)
+    expect((await node.askGateway('GET', '/config')).body.config).include('cache_ttl: 3600')
+  })
+
+  it('runs safely from a file at startup, and is exported with its new default', async () => {
+    const node = await group.start({ apply_text: text })
+    await expectSafeAndReported(node)
+    expect((await node.askGateway('GET', '/config')).body.config).include('cache_ttl: 60')
+  })
+
+  it('runs safely from POST /config', async () => {
+    const node = await group.start()
+    expect((await node.askGateway('POST', '/config', { config: text })).status).equal(201)
+    await expectSafeAndReported(node)
+  })
+
+  it('is rejected by apply and named by validate, which also names the stricter checks', async () => {
+    await using resources = new AsyncDisposableStack()
+    const node = await group.start()
+    const { body } = await node.askGateway('POST', '/config/apply', { files: [{ name: 'kong.yml', text }] })
+    expect(body.errors.map(({ field }: { field: string }) => field)).members([
+      'config.origins',
+      'config.audience_required',
+    ])
+
+    const line = resources.adopt(await CommandLine.on(group.database), (made) => made.remove())
+    const path = join(line.dir, 'kong.yml')
+    await writeFile(path, text)
+    const invalid = await line.troop('config', 'validate', path)
+    expect(invalid.code).equal(1)
+    expect(invalid.stderr).include('config.origins').and.include('config.audience_required')
+    await writeFile(
+      path,
+      text.replace('"credentials"', '"origins":["*"],$&').replace('"issuer"', '"client_id":"a",$&'),
+    )
+    const valid = await line.troop('config', 'validate', path)
+    expect(valid.code).equal(0)
+    expect(valid.stderr).match(/plugin openid-connect.*\n.*audience_required.*\n.*plugin jwt.*\n.*expired/)
+  })
+})
