@@ -35,8 +35,8 @@ export interface PluginTraits extends EditionDefaults {
     config: JsonObject,
   ) => { readonly field: string; readonly reason: string } | undefined
   /**
-   * Returns which requests a configuration rejects although Kong 3.9 admits them, and the remedy. `troop config
-   * validate` and the import report it.
+   * Returns which requests a configuration rejects although Kong 3.9 admits them, and the remedy.
+   * `troop config validate` and the import report it.
    */
   readonly describeStricterCheck?: (config: JsonObject) => string | undefined
   /** True if the plugin runs code that the operator has written. */

@@ -101,7 +101,7 @@ const urlParts = new RegExp(
 
 /**
  * `url` is shorthand for protocol, host, port and path together. In a PATCH it overrides them, since clients
- * send back the fields that they have read. Elsewhere, it never drops a `path` or TLS that the input asks for.
+ * send back the fields that they have read. Elsewhere, it never drops a `path` or TLS in the input.
  */
 function splitUrl({ url, ...input }: JsonObject, isPatch: boolean): JsonObject {
   if (url === undefined || url === null) return input

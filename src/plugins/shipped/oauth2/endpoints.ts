@@ -50,8 +50,8 @@ export function scopesOf({
 }
 
 /**
- * Returns the scope columns of the token that replaces `token`. The access token gets the requested scopes, and
- * the refresh token keeps all that were granted (RFC 6749, 6).
+ * Returns the scope columns of the token that replaces `token`. The access token gets the requested scopes,
+ * and the refresh token keeps all that were granted (RFC 6749, 6).
  */
 export function refreshedScopes({ config, parameters }: EndpointRequest, token: Row): Row | OAuthError {
   const available = config.scopes as readonly string[] | null | undefined
