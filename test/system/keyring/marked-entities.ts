@@ -90,7 +90,7 @@ function plainParts(url: string): Record<string, JsonObject> {
     loggly: receiver,
     oauth2: { enable_client_credentials: true },
     oidc: { discovery: url },
-    'openid-connect': { issuer: url },
+    'openid-connect': { issuer: url, audience_required: ['api'] },
     'rate-limiting': { minute: 5 },
     'rate-limiting-advanced': { limit: [5], window_size: [60] },
     'request-validator': { version: 'draft4', parameter_schema: [{ in: 'query', name: 'page' }] },

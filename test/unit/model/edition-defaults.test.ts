@@ -28,7 +28,7 @@ describe("the defaults of Kong's other editions in a file", () => {
       'hmac-auth': { algorithms: ['hmac-sha224', 'hmac-sha256'] },
       'http-log': { ssl_verify: true },
       'mtls-auth': { ca_certificates: [kongId('authority')], ssl_verify: null },
-      'openid-connect': { issuer: 'https://id.test', session_cookie_lifetime: 3600 },
+      'openid-connect': { issuer: 'https://id.test', client_id: 'a', session_cookie_lifetime: 3600 },
     }).map(([name, config]) => ({ ...plugin(name, config), ordering: null, protocols: ['https', 'wss'] }))
     const { errors, warnings, entries } = await read({
       plugins,

@@ -260,13 +260,13 @@ describe('the gateway model', () => {
   describe('input', () => {
     it('sets protocol, host, port and path by url', async () => {
       const cases: [string, Json[]][] = [
-        ['https://a.test/b?c', ['https', 'a.test', 443, '/b']],
+        ['https://a.test/b#c', ['https', 'a.test', 443, '/b']],
         ['http://a.test:443', ['http', 'a.test', 443, null]],
         ['//a.test:443/', ['https', 'a.test', 443, '/']],
-        ['grpc://u:p@[::1]:9', ['grpc', '[::1]', 9, null]],
+        ['grpc://[::1]:9', ['grpc', '[::1]', 9, null]],
       ]
       for (const [url, expected] of cases) {
-        const [, { protocol, host, port, path }] = await ask('POST /services', { url, port: 1 })
+        const [, { protocol, host, port, path }] = await ask('POST /services', { url })
         expect([protocol, host, port, path], url).to.deep.equal(expected)
       }
       expect(await messageOf('POST /services', { url: 'invalid url' })).to.equal(

@@ -95,7 +95,7 @@ describe("Lua's phase rewrite", () => {
     expect((await lua.send('/?fail=1', ['X-Internal', 'yes'])).status).to.equal(500)
   })
 
-  const bearer = { issuer: 'http://127.0.0.1:1', auth_methods: ['bearer'] }
+  const bearer = { issuer: 'http://127.0.0.1:1', auth_methods: ['bearer'], audience_required: ['api'] }
   for (const [guard, config] of Object.entries({ 'key-auth': {}, jwt: {}, 'openid-connect': bearer }))
     it(`lets no request bypass ${guard} if it was a preflight only before rewrite changed its method`, async () => {
       await rewrite('if ngx.var.arg_method then kong.service.request.set_method(ngx.var.arg_method) end')

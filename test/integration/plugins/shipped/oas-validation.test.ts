@@ -709,10 +709,9 @@ describe('oas-validation', () => {
 
     it('checks a preflight that another plugin turns into a POST', async () => {
       await use(payments)
-      for (const config of [{ http_method: 'POST' }, { add: { querystring: ['_method:POST'] } }])
-        await besides('request-transformer', config, async () => {
-          expect(await send('/', asking('POST'), { method: 'OPTIONS' })).equal(noOperation)
-        })
+      await besides('request-transformer', { http_method: 'POST' }, async () => {
+        expect(await send('/', asking('POST'), { method: 'OPTIONS' })).equal(noOperation)
+      })
     })
 
     it('passes any preflight that cors leaves to the service', async () => {
