@@ -26,7 +26,7 @@ const addressFailures: Readonly<Record<string, readonly [deed: string, advice: s
   ],
   unchangeable: [
     'sent what a plugin cannot change',
-    'The response is too large, or its encoding is unknown.',
+    'The response is too large, has an unknown encoding, or is not valid JSON.',
   ],
   'connect-timeout': ['did not connect in time', "The limit is the service's connect timeout."],
   'send-timeout': ['did not read the request in time', "The limit is the service's write timeout."],

@@ -46,7 +46,7 @@ export const requestRecord = z.object({
   denial: text
     .exactOptional()
     .describe(
-      'the message with which an authentication plugin rejected the request, and the cause if the client did not get it',
+      'the message with which a plugin rejected the request, and the cause if the client did not get it',
     ),
   claimed_consumer: text
     .exactOptional()

@@ -1,5 +1,5 @@
-// Validates JSON and finds its outermost members without building any value. It accepts the same input as
-// `JSON.parse` (https://www.rfc-editor.org/rfc/rfc8259#section-2), at any depth.
+// Validates JSON and finds its outermost members without building any value. By default, it accepts the same
+// input as `JSON.parse` (https://www.rfc-editor.org/rfc/rfc8259#section-2), at any depth.
 
 /**
  * Receives a member of the outermost object, or an element of the outermost array.
@@ -7,13 +7,27 @@
  */
 export type JsonVisitor = (name: string, source: string) => void
 
-const scalar = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null/y
-const unescapedRun = /[ !#-[\]-\uffff]*/y
+interface Syntax {
+  readonly scalar: RegExp
+  readonly unescapedRun: RegExp
+}
+
+const strictSyntax: Syntax = {
+  scalar: /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null/y,
+  unescapedRun: /[ !#-[\]-\uffff]*/y,
+}
+
+/** Adds the numbers that Python writes, and line breaks and tabs in strings, which Kong's parser accepts. */
+export const lenientSyntax: Syntax = {
+  scalar: new RegExp(`${strictSyntax.scalar.source}|NaN|-?Infinity`, 'y'),
+  unescapedRun: /[\t\n\r !#-[\]-\uffff]*/y,
+}
+
 const escapeSequence = /\\(?:["\\/bfnrt]|u[\da-fA-F]{4})/y
 
 /** Returns false unless `text` is valid JSON. `visit` may have received the values before an error. */
-export function visitJson(text: string, visit: JsonVisitor): boolean {
-  const reader = new Reader(text)
+export function visitJson(text: string, visit: JsonVisitor, syntax = strictSyntax): boolean {
+  const reader = new Reader(text, syntax)
   let name = ''
   let start = 0
   do {
@@ -40,11 +54,13 @@ class Reader {
   at = 0
   depth = 0
   readonly #text: string
+  readonly #syntax: Syntax
   /** One byte for each open container, by depth: 1 for an object, 0 for an array. */
   #isObjectAt = new Uint8Array(64)
 
-  constructor(text: string) {
+  constructor(text: string, syntax: Syntax) {
     this.#text = text
+    this.#syntax = syntax
   }
 
   get isInObject(): boolean {
@@ -70,13 +86,13 @@ class Reader {
   }
 
   takeScalar(): boolean {
-    return this.#text[this.skipSpace()] === '"' ? this.takeString() : this.#match(scalar)
+    return this.#text[this.skipSpace()] === '"' ? this.takeString() : this.#match(this.#syntax.scalar)
   }
 
   /** Matches piece by piece, because a single regular expression would need a stack entry for each escape. */
   takeString(): boolean {
     if (!this.take('"')) return false
-    do this.#match(unescapedRun)
+    do this.#match(this.#syntax.unescapedRun)
     while (this.#text[this.at] === '\\' && this.#match(escapeSequence))
     return this.#text[this.at++] === '"'
   }

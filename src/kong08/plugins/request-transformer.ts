@@ -2,8 +2,8 @@
 // rename anything nor change the method.
 import { andThen } from '../../plugins/api/plugin.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { editBody } from '../../plugins/shipped/request-transformer/body-edits.ts'
 import {
-  editBody,
   editHeaders,
   editQuery,
   editsHeaders,

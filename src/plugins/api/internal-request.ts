@@ -35,7 +35,7 @@ export interface InternalRequest extends PluginRequest {
   errorEventStatus?: number
   /** The result of the last validator that has run. With a violation, the request may still be forwarded. */
   validation?: ValidationResult | undefined
-  /** Why an authentication plugin has rejected the request. */
+  /** Why a plugin has rejected the request. */
   denial?: DenialNote | undefined
   /**
    * Set in `access`. The request waits for it once the later plugins have run or rejected the request. It may
@@ -111,6 +111,11 @@ export interface NodeRequest extends TypedRowsRequest {
   endOnHalfClose(): void
   /** Returns an empty hold in the worker's budget, for a body or a copy that the plugin collects itself. */
   holdBody(): BodyHold
+  /**
+   * Replaces a body in gzip or deflate with its content. Resolves with false for another coding or bad data.
+   * @throws {Refusal} if the body or its content is too large, as `readBody` does
+   */
+  decodeBody(): Promise<boolean>
   /** The budget against which a plugin reserves before it parses a body. */
   readonly parseMemory: ParseMemory
 }
@@ -129,6 +134,11 @@ export function endOnHalfClose(request: PluginRequest): void {
 /** Calls `NodeRequest.holdBody` of the request that a phase receives. */
 export function holdBodyOf(request: PluginRequest): BodyHold {
   return (request as NodeRequest).holdBody()
+}
+
+/** Calls `NodeRequest.decodeBody` of the request that a phase receives. */
+export function decodeBodyOf(request: PluginRequest): Promise<boolean> {
+  return (request as NodeRequest).decodeBody()
 }
 
 /** Returns `NodeRequest.parseMemory` of the request that a phase receives. */

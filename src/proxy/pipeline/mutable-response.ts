@@ -90,7 +90,9 @@ export class MutableResponse implements NodeResponse {
    * @param body  undefined if it is not buffered
    */
   #codingToDecode(body?: Buffer): string | undefined {
-    const current = this.headers.get('content-encoding')
+    const [current, ...others] = this.headers.all('content-encoding')
+    // Several lines mean the same as a list, which no decoder accepts.
+    if (others.length > 0 && !this.#keepsCoding) return [current, ...others].join(', ')
     // A plugin that has removed the header decodes the body itself.
     if (this.#keepsCoding || !isEncoded(current)) return undefined
     // A plugin may add the header for a service that compresses without declaring it.

@@ -101,7 +101,6 @@ describe('response-transformer', () => {
     for (const type of ['text/plain', 'application/x-json', 'application/jsonl', 'application/stream+json']) {
       expect(await bodyOf('{"a":1}', type), type).equal('{"a":1}')
     }
-    expect(await bodyOf('{"a":1', 'application/json')).equal('{"a":1')
   })
 
   it('removes, replaces, adds and appends headers in this order', async () => {

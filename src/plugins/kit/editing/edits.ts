@@ -45,6 +45,11 @@ export function isEmpty({ remove, rename, replace, add, append }: Edits<unknown>
   return [remove, rename, replace, add, append].every((list) => list.length === 0)
 }
 
+/** True if the receiver must not get some value as it was sent. */
+export function hidesValues({ remove, rename, replace }: Edits<unknown>): boolean {
+  return remove.length + rename.length + replace.length > 0
+}
+
 /** @param kind  e.g. `headers` */
 export function editsOf(config: JsonObject, kind: string): Edits {
   const list = (action: string) => {

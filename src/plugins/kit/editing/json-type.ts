@@ -11,5 +11,9 @@ const json = /(?:^|[;,])\s*application\/json|^[^;]*\+json\s*(?:[;,]|$)/i
 const sequence = /^\s*application\/(?:jsonl|json-seq|(?:stream|connect|grpc[\w-]*)\+json)/i
 
 export function isJsonType(contentType: string): boolean {
-  return json.test(contentType) && !sequence.test(contentType)
+  return json.test(contentType) && !isJsonSequence(contentType)
+}
+
+export function isJsonSequence(contentType: string): boolean {
+  return sequence.test(contentType)
 }

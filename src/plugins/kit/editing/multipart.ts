@@ -37,6 +37,23 @@ export class Multipart implements Editable {
     return new Multipart(boundary, (pieces[0] as string).slice(2), parts, epilogue)
   }
 
+  /**
+   * True if a server could find other parts or names than `parse` did with these arguments. Some accept a
+   * bare line feed or any text around a boundary, and Django reads the preamble and the epilogue as parts.
+   */
+  isAmbiguous(body: Buffer, contentType: string): boolean {
+    const delimiter = `--${this.#boundary}`
+    let delimiters = 0
+    for (let at = body.indexOf(delimiter); at >= 0; at = body.indexOf(delimiter, at + delimiter.length))
+      delimiters++
+    return (
+      /boundary/i.test(contentType.replace(plainBoundary, '')) ||
+      delimiters > this.#parts.length + 1 ||
+      /content-/i.test(this.#preamble + this.#epilogue) ||
+      !this.#parts.every(({ source }) => hasPlainName(source))
+    )
+  }
+
   values(name: string): string[] {
     return this.#parts
       .filter((part) => part.name === name)
@@ -62,9 +79,13 @@ export class Multipart implements Editable {
   append(): void {}
 
   remove(name: string): void {
-    if (!this.has(name)) return
-    this.#parts = this.#parts.filter((part) => part.name !== name)
-    this.#isChanged = true
+    this.keep((other) => other !== name)
+  }
+
+  keep(isKept: (name: string) => boolean): void {
+    const kept = this.#parts.filter(({ name }) => name === undefined || isKept(name))
+    this.#isChanged ||= kept.length < this.#parts.length
+    this.#parts = kept
   }
 
   rename(name: string, to: string): void {
@@ -148,6 +169,30 @@ function nameOf(source: string): string | undefined {
   const [, , quoted, plain] = found ?? []
   const name = quoted?.replaceAll(/\\(["\\])/g, '$1') ?? plain
   return name === undefined ? undefined : unescaped(Buffer.from(name, 'latin1').toString('utf8'))
+}
+
+/** Some parsers end the value at a comma or a semicolon even in quotes, or trim it. */
+const plainBoundary = /;\s*boundary=(?:"[^;,"\\]*[^\s;,"\\]"|[^\s;,"\\]+)\s*(?=;|$)/i
+
+/** Parsers differ in how they treat other escapes, single quotes, and encoded words (RFC 2047). */
+const plainName = /;\s*name=(?:"(?![^"]*=\?)(?:[^"\\]|\\["\\])*"|[^\s;,"'\\=]+)\s*(?:;|$)/i
+
+/** Far more than clients send. It bounds the work of the patterns. */
+const headLengthMax = 16 * 1024
+
+/** True if a part's head has regular lines, and gives the name once, in a form that all parsers agree on. */
+function hasPlainName(source: string): boolean {
+  const end = source.indexOf('\r\n\r\n')
+  if (end < 0 || end > headLengthMax) return false
+  const lines = source.slice(0, end).split('\r\n').slice(1)
+  const [disposition = '', ...others] = lines.filter((line) => /content-disposition/i.test(line))
+  return (
+    lines.every((line) => /^[\w-]+:.*$/.test(line)) &&
+    others.length === 0 &&
+    disposition.match(/[;:,]\s*name\s*[*=]/gi)?.length === 1 &&
+    plainName.test(disposition) &&
+    nameOf(source) !== undefined
+  )
 }
 
 /** Returns the bytes after the head. */

@@ -14,6 +14,8 @@ import { Multipart } from './multipart.ts'
 export interface NamedValues extends Editable {
   /** Undefined stands for a name without a value. */
   values(name: string): readonly (string | undefined)[]
+  /** Removes the values with other names. */
+  keep(isKept: (name: string) => boolean): void
   /** Undefined if unchanged. */
   bytes(): Buffer | undefined
 }
@@ -37,16 +39,22 @@ export function bodyReader(request: Pick<PluginRequest, 'headers'>): BodyReader 
   const { headers } = request
   const coding = headers.get('content-encoding')?.trim().toLowerCase() ?? 'identity'
   const type = headers.get('content-type') ?? ''
-  const parse = parserFor(type.toLowerCase())
-  if (coding !== 'identity' || !parse) return undefined
-  return (body, use) => parse(body, parseMemoryOf(request), use, type)
+  const format = formatOf(type.toLowerCase())
+  return coding === 'identity' && format ? readerFor(request, format, type) : undefined
 }
 
-function parserFor(type: string): Parser | undefined {
+/** @param type  the value of Content-Type */
+export function readerFor(request: Pick<PluginRequest, 'headers'>, format: Format, type: string): BodyReader {
+  return (body, use) => parsers[format](body, parseMemoryOf(request), use, type)
+}
+
+const forms = ['application/x-www-form-urlencoded', 'multipart/form-data'] as const
+type Format = 'application/json' | (typeof forms)[number]
+
+function formatOf(type: string): Format | undefined {
   // The type itself decides before its parameters: a boundary can have any text.
-  const form = formParsers.find(([known]) => type.trimStart().startsWith(known))
-  if (!form && isJsonType(type)) return withJsonMembers
-  return (form ?? formParsers.find(([known]) => type.includes(known)))?.[1]
+  const form = forms.find((known) => type.trimStart().startsWith(known))
+  return form ?? (isJsonType(type) ? 'application/json' : forms.find((known) => type.includes(known)))
 }
 
 const withParameters: Parser = (body, memory, use) => {
@@ -60,7 +68,8 @@ const withParts: Parser = (body, memory, use, type) => {
   return use(Multipart.parse(body, type))
 }
 
-const formParsers = [
-  ['application/x-www-form-urlencoded', withParameters],
-  ['multipart/form-data', withParts],
-] as const
+const parsers: Readonly<Record<Format, Parser>> = {
+  'application/json': withJsonMembers,
+  'application/x-www-form-urlencoded': withParameters,
+  'multipart/form-data': withParts,
+}

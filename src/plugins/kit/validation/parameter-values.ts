@@ -7,6 +7,7 @@ import { decodeBytes } from '../../../base/http/header-text.ts'
 import { unescapeBytes } from '../../../base/http/query.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { isHiddenCredential } from '../auth/hidden-credentials.ts'
+import { foldParameter } from '../folded-name.ts'
 
 export const locations = ['path', 'query', 'header', 'cookie'] as const
 export type Location = (typeof locations)[number]
@@ -100,17 +101,9 @@ export function decodeValue(location: Location, value: string): string | undefin
   return isUtf8(bytes) ? bytes.toString() : undefined
 }
 
-/**
- * Removes the differences that some services ignore: case (ASP.NET), `-` for `_` in headers (RFC 3875,
- * 4.1.18), and elsewhere `.` or a space for `_` (PHP). `a[b]` becomes `a[b[`, which starts with the result
- * for `a`.
- */
+/** CGI reads `-` and `_` in a header's name alike (RFC 3875, 4.1.18). */
 function foldName(location: Location, name: string): string {
-  const folded = name
-    .trim()
-    .toLowerCase()
-    .replace(location === 'header' ? /-/g : /[. ]/g, '_')
-  return `${folded}[`.replace(/[[\]]+/g, '[').replace(/^\[(?=.)/s, '')
+  return foldParameter(location === 'header' ? name.replaceAll('-', '_') : name)
 }
 
 function splitQuery(query: string): Map<string, string[]> {

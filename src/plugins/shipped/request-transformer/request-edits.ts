@@ -13,8 +13,8 @@ import {
   editsOf,
   isEmpty,
 } from '../../kit/editing/edits.ts'
-import { type BodyReader, bodyReader } from '../../kit/editing/named-values.ts'
 import { Parameters } from '../../kit/query.ts'
+import { editAllSpellings, escapeSemicolons } from './other-spellings.ts'
 
 /** @param uri  may have a query of its own, which comes first */
 export function replacePath(request: PluginRequest, uri: string): void {
@@ -67,34 +67,11 @@ export function editHeaders(request: InternalRequest, edits: Edits): void {
 /** @param isSorted  sorts a changed query by name, as upstreams of Kong 3 get it */
 export function editQuery(request: PluginRequest, edits: Edits, isSorted: boolean): void {
   if (isEmpty(edits)) return
-  const query = new Parameters(request.query)
-  edit(query, edits)
+  const query = new Parameters(escapeSemicolons(request.query, edits))
+  editAllSpellings(query, edits)
   if (isSorted && query.isChanged) query.sort()
   request.query = query.text
 }
-
-export function editBody(request: PluginRequest, edits: Edits): undefined | Promise<undefined> {
-  const read = isEmpty(edits) ? undefined : bodyReader(request)
-  return read && changeBody(request, read, edits)
-}
-
-async function changeBody(request: PluginRequest, read: BodyReader, edits: Edits): Promise<undefined> {
-  const original = await request.readBody()
-  if (original.length === 0 && bodiless.has(request.method)) return
-  read(original, (body) => {
-    // A body that does not match its type passes unchanged.
-    if (!body) return
-    edit(body, edits)
-    const bytes = body.bytes()
-    if (bytes) request.setBody(bytes)
-  })
-}
-
-/**
- * Requests with these methods get no body: it has no defined meaning, and some servers reject it (RFC 9110,
- * 9.3).
- */
-const bodiless: ReadonlySet<string> = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE'])
 
 /** `Host` always exists and is set by `request.host`. */
 function headersOf(request: InternalRequest): Editable {

@@ -20,14 +20,8 @@ import { spellingIn } from '../../kit/header-spelling.ts'
 import { transformerEdits } from '../../kit/request-notes.ts'
 import { forAllProtocols } from '../../kit/schema-fields.ts'
 import { argumentPairs, toBytes } from '../../lua/strings.ts'
-import {
-  copyFormToQuery,
-  editBody,
-  editHeaders,
-  editQuery,
-  editsHeaders,
-  replacePath,
-} from './request-edits.ts'
+import { editBody } from './body-edits.ts'
+import { copyFormToQuery, editHeaders, editQuery, editsHeaders, replacePath } from './request-edits.ts'
 import {
   encodeForUri,
   needsLua,

@@ -4,8 +4,9 @@ import type { JsonObject } from '../../../base/json.ts'
 import { parseMemoryOf } from '../../api/internal-request.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { PluginHeaders } from '../../api/request.ts'
-import { type Edits, edit, editableHeaders, isEmpty } from '../../kit/editing/edits.ts'
-import { type Scalar, withJsonMembers } from '../../kit/editing/json-members.ts'
+import { InvalidResponse } from '../../api/response.ts'
+import { type Edits, edit, editableHeaders, hidesValues, isEmpty } from '../../kit/editing/edits.ts'
+import { resemblesJsonObject, type Scalar, withJsonMembers } from '../../kit/editing/json-members.ts'
 import { isJsonType } from '../../kit/editing/json-type.ts'
 import { completionChanges } from '../../kit/request-notes.ts'
 
@@ -31,11 +32,14 @@ export function transformResponses(editsFor: (config: JsonObject) => ResponseEdi
       if (edits.addsServer && response.headers.get('server')?.startsWith('troop/'))
         response.headers.remove('server')
       edit(editableHeaders(response.headers, 'response'), edits.headers)
-      if (isEmpty(edits.json) || !response.headers.all('content-type').some(isJsonType)) return
+      if (isEmpty(edits.json) || !response.headers.all('content-type').some(isJson)) return
       const changeBy = (json: Edits<Scalar>) => (body: Buffer) => {
         if (body.length === 0 && edits.keepsEmptyBody) return body
         return withJsonMembers(body, parseMemoryOf(request), (members) => {
-          // A body that does not match its type passes unchanged.
+          if (!members && hidesValues(json) && resemblesJsonObject(body))
+            throw new InvalidResponse(
+              'the body is not valid JSON, so response-transformer cannot hide its fields',
+            )
           if (!members) return body
           edit(members, json)
           return members.bytes() ?? body
@@ -51,6 +55,11 @@ export function transformResponses(editsFor: (config: JsonObject) => ResponseEdi
       laterChanges.push(changeBy(edits.json))
     },
   }
+}
+
+/** ASP.NET responds with `text/json` if the client asks for it. */
+function isJson(type: string): boolean {
+  return isJsonType(type) || /^\s*text\/json/i.test(type)
 }
 
 /** `replace` runs after `rename`, so it can hide a member under its new name. */

@@ -26,7 +26,7 @@ const bodyBytes = 200_000
 const wide = jsonBodies.emptyObjects(bodyBytes)
 const members = jsonBodies.manyMembers(bodyBytes)
 const form = formBodies.distinctFields(bodyBytes)
-const parts = formBodies.emptyParts(bodyBytes)
+const parts = formBodies.emptyFiles(bodyBytes)
 const small = jsonBodies.records(100)
 
 describe('a body that does not fit into memory', () => {

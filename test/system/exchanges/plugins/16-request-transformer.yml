@@ -133,19 +133,13 @@
   headers: { host: rt.test, content-type: application/json }
   body: '{"a":'
   response:
-    status: 200
-    headers: { content-type: application/json }
-    body:
-      method: POST
-      url: /?k=2&k=3&n=1
-      headers:
-        content-length: "5"
-        content-type: application/json
-        x-app: "2"
-        x-app0: "1"
-        x-has: "2"
-        x-new: a:b
-      body: '{"a":'
+    status: 400
+    headers: { content-type: application/json; charset=utf-8 }
+    body: |-
+      {
+        "message":"The request body is malformed",
+        "request_id":"<32>"
+      }
 
 - name: "request-transformer: json array"
   http: POST /

@@ -102,9 +102,11 @@
   http: GET /
   headers: { host: rs.test, x-say: '{"body":"{\"a\":"}' }
   response:
-    status: 200
-    headers: { content-type: application/json, x-add: "1", x-app: "2", x-has: "2" }
-    body: '{"a":'
+    status: 502
+    headers: { content-type: text/plain; charset=utf-8, x-add: "1", x-app: "2", x-has: "2" }
+    body: |
+      An invalid response was received from the upstream server
+      request_id: <32>
 
 - admin: POST /routes
   json:

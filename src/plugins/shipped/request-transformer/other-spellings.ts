@@ -1,0 +1,50 @@
+// Applies `remove` and `replace` to the names that a service could read as theirs, such as `Admin` or
+// `admin[]` for `admin`.
+import { unescape as unescapeLoosely } from 'node:querystring'
+import { memoize } from '../../../base/memoize.ts'
+import { type Edits, edit } from '../../kit/editing/edits.ts'
+import { JsonMembers } from '../../kit/editing/json-members.ts'
+import type { NamedValues } from '../../kit/editing/named-values.ts'
+import { foldCase, foldParameter } from '../../kit/folded-name.ts'
+
+/** Folding takes memory for each escape, and only the start of a name is compared. */
+const foldedLengthMax = 4096
+
+export function editAllSpellings(values: NamedValues, edits: Edits): void {
+  const { inJson, inForm, isListed } = spellingsOf(edits)
+  const find = values instanceof JsonMembers ? inJson : inForm
+  const found = new Set<string>()
+  if (edits.remove.length + edits.replace.length > 0)
+    values.keep((spelling) => {
+      const name = isListed(spelling) ? undefined : find(spelling)
+      if (name !== undefined) found.add(name)
+      return name === undefined
+    })
+  // The rule then finds its own spelling.
+  for (const name of found) if (!values.has(name)) values.set(name, '')
+  edit(values, edits)
+}
+
+/** Rack 2 and older versions of Go and Python split a query at semicolons too. */
+export function escapeSemicolons(query: string | undefined, edits: Edits): string | undefined {
+  const { inForm } = spellingsOf(edits)
+  return query?.replace(/;([^;&=]+)/g, (text, name) => (inForm(name) === undefined ? text : `%3B${name}`))
+}
+
+const spellingsOf = memoize(({ remove, rename, replace, add, append }: Edits) => {
+  const names = [...remove, ...replace.map(([name]) => name)]
+  const listed = new Set([...names, ...rename.flat(), ...[...add, ...append].map(([name]) => name)])
+  const byCase = new Map(names.map((name) => [foldCase(name), name]))
+  const prefixes = names.map(foldParameter)
+  return {
+    /** A name that a rule spells out is a field of its own. */
+    isListed: (spelling: string) => listed.has(spelling),
+    inJson: (spelling: string) => byCase.get(foldCase(spelling.slice(0, foldedLengthMax))),
+    inForm(spelling: string): string | undefined {
+      // A name with an invalid escape arrives undecoded, but PHP decodes the rest of it.
+      const start = spelling.replace(/^[\s+[\]]+/, '').slice(0, foldedLengthMax)
+      const folded = foldParameter(unescapeLoosely(start))
+      return names[prefixes.findIndex((prefix) => folded.startsWith(prefix))]
+    },
+  }
+})
