@@ -193,7 +193,7 @@ export function buildCrl(
     by.subject,
     time(builtAtMs),
     ...(nextMs === undefined ? [] : [time(nextMs)]),
-    ...(entries.length > 0 ? [sequence(...entries)] : []),
+    ...(entries.length > 0 ? [sequence(Buffer.concat(entries))] : []),
     ...(extensions ? [element(0xa0, sequence(...extensions))] : []),
   )
   return signed(body, by.key, algorithm)

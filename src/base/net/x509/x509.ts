@@ -1,5 +1,6 @@
 // Reads the fields and extensions of certificates (RFC 5280, 4), and checks signatures in their format.
-import { verify, type X509Certificate } from 'node:crypto'
+import { constants, verify, type X509Certificate } from 'node:crypto'
+import { promisify } from 'node:util'
 import { memoize } from '../../memoize.ts'
 import { type Element, hexOf, partAt, partsOf, readElement, tags } from '../der.ts'
 
@@ -83,16 +84,33 @@ const rsaPss = '2a864886f70d01010a'
 
 export function hasStrongSignature(certificate: X509Certificate): boolean {
   const { algorithm } = fieldsOf(certificate)
-  if (algorithm !== rsaPss) return hashes.has(algorithm)
-  // The parameters begin with the hash, unless it is SHA-1 (RFC 4055, 3.1).
-  return partsOf(partAt(readElement(certificate.raw), 1, 1))[0]?.tag === 0xa0
+  return algorithm === rsaPss ? pssHashId(readElement(certificate.raw)) !== '' : hashes.has(algorithm)
 }
 
-/** @param signed  a body, an algorithm and a signature, as in revocation lists and OCSP responses */
-export function isSignedBy(signed: Element, signer: X509Certificate): boolean {
-  const hash = hashes.get(hexOf(partAt(signed, 1, 0)))
-  const signature = partAt(signed, 2).content.subarray(1)
-  return hash !== undefined && verify(hash, partAt(signed, 0).bytes, signer.publicKey, signature)
+/** The parameters begin with the hash, unless it is SHA-1 (RFC 4055, 3.1). The result is then empty. */
+function pssHashId(signed: Element): string {
+  const [first] = partsOf(partAt(signed, 1, 1))
+  return first?.tag === 0xa0 ? hexOf(partAt(first, 0, 0)) : ''
+}
+
+/** The hashes that the parameters of RSA-PSS can name. */
+const pssHashes: ReadonlyMap<string, string> = new Map([
+  ['608648016503040201', 'sha256'],
+  ['608648016503040202', 'sha384'],
+  ['608648016503040203', 'sha512'],
+])
+
+/**
+ * Runs in the thread pool, since the body can be large.
+ * @param signed  a body, an algorithm and a signature, as in revocation lists and OCSP responses
+ */
+export async function isSignedBy(signed: Element, { publicKey: key }: X509Certificate): Promise<boolean> {
+  const algorithm = hexOf(partAt(signed, 1, 0))
+  const isPss = algorithm === rsaPss
+  const hash = isPss ? pssHashes.get(pssHashId(signed)) : hashes.get(algorithm)
+  if (hash === undefined) return false
+  const verifier = isPss ? { key, padding: constants.RSA_PKCS1_PSS_PADDING } : key
+  return promisify(verify)(hash, partAt(signed, 0).bytes, verifier, partAt(signed, 2).content.subarray(1))
 }
 
 /** An authority that has signed its own new key does not count twice in a chain (RFC 5280, 6.1.4). */

@@ -5,7 +5,7 @@ import { urlToHttpOptions } from 'node:url'
 import type { CallBudget } from '../../api/call-budget.ts'
 import type { OutgoingProxyOptions, PluginHost } from '../../api/host.ts'
 import type { NodeHost } from '../../api/node-host.ts'
-import { HttpTransport, repeatableMethods } from './http-transport.ts'
+import { type Exchange, HttpTransport, repeatableMethods } from './http-transport.ts'
 import { OutgoingProxy } from './outgoing-proxy.ts'
 import { trustedContext } from './trusted-context.ts'
 
@@ -75,11 +75,13 @@ export class HttpClient {
 
   /**
    * Resolves with a response of any status. It does not follow redirects.
+   * @param onBodyBytes  only for shipped plugins
    * @throws {Error} if the service is unreachable or times out, or if its body exceeds 1 MiB
    * @throws {Refusal} with 503 if the worker has too many calls open to the service, or if `signal` aborts
    */
-  async send(call: HttpCall): Promise<HttpResult> {
-    return this.#calls ? this.#calls.run(call.url.host, () => this.#send(call)) : this.#send(call)
+  async send(call: HttpCall, onBodyBytes?: Exchange['onBodyBytes']): Promise<HttpResult> {
+    const send = () => this.#send(call, onBodyBytes)
+    return this.#calls ? this.#calls.run(call.url.host, send) : send()
   }
 
   /** Calls in flight fail. */
@@ -87,7 +89,7 @@ export class HttpClient {
     this.#transport.close()
   }
 
-  async #send(call: HttpCall): Promise<HttpResult> {
+  async #send(call: HttpCall, onBodyBytes: Exchange['onBodyBytes']): Promise<HttpResult> {
     const { url, method = 'GET', isRepeatable = repeatableMethods.has(method.toUpperCase()) } = call
     // With a string as the body, Node would encode the headers as UTF-8, too.
     const bytes = typeof call.body === 'string' ? Buffer.from(call.body) : call.body
@@ -105,6 +107,7 @@ export class HttpClient {
       signal: call.signal,
       timeout: { totalMs: call.timeoutMs },
       bodyBytesMax: this.#bodyBytesMax,
+      onBodyBytes,
     })
     return { status: head.statusCode as number, headers: head.headersDistinct, body }
   }

@@ -39,6 +39,8 @@ export interface Exchange {
     | { readonly attemptMs: number }
     | { readonly connectMs: number; readonly silenceMs: number }
   readonly bodyBytesMax: number
+  /** Gets the length of the body so far, after each chunk. It can fail the exchange by throwing. */
+  readonly onBodyBytes?: ((bytes: number) => void) | undefined
   /**
    * True returns the start of a body that is too large, too slow or truncated. Default: such a body fails the
    * exchange.
@@ -203,14 +205,19 @@ class HttpAttempt {
   }
 
   #read(head: IncomingMessage): void {
-    const { bodyBytesMax, acceptsPartialBody } = this.#exchange
+    const { bodyBytesMax, acceptsPartialBody, onBodyBytes } = this.#exchange
     this.#head = head
     this.#noteProgress()
     head.on('data', (chunk: Buffer) => {
       if (this.#bytes < bodyBytesMax) this.#chunks.push(chunk)
       this.#bytes += chunk.length
-      if (this.#bytes > bodyBytesMax && !acceptsPartialBody) this.fail(new BodyTooLarge(bodyBytesMax))
-      else this.#noteProgress()
+      try {
+        onBodyBytes?.(this.#bytes)
+        if (this.#bytes > bodyBytesMax && !acceptsPartialBody) throw new BodyTooLarge(bodyBytesMax)
+        this.#noteProgress()
+      } catch (error) {
+        this.fail(error)
+      }
     })
     head.on('error', (error) => this.fail(error))
     head.on('end', () => this.#succeed(head))

@@ -5,11 +5,12 @@ import type { Row } from '../../../base/json.ts'
 import { LogThrottle } from '../../../base/logs/log-throttle.ts'
 import { normalizeHostName } from '../../../base/net/host-name.ts'
 import { presentedOn } from '../../../base/net/x509/presented.ts'
-import type { PluginHost } from '../../api/host.ts'
+import type { NodeHost } from '../../api/node-host.ts'
 import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { Authenticator, unauthorized } from '../../kit/auth/authenticator.ts'
 import { removeClientCopies, setIdentityHeader } from '../../kit/auth/identity.ts'
+import { deny } from '../../kit/denial.ts'
 import { type Client, ClientVerifier, distinguishedNameOf } from './client.ts'
 import type { MtlsConfig } from './mtls-fields.ts'
 import { credentialOf, findConsumerByName, findMapping, mappings } from './owner.ts'
@@ -17,6 +18,9 @@ import { Revocations } from './revocations.ts'
 
 const headers = { subject: 'X-Client-Cert-Dn', names: 'X-Client-Cert-San' } as const
 const headerNames = Object.values(headers)
+
+const unusableReason =
+  "The issuer's CRL or OCSP response is unusable: see the log, or set revocation_check_mode to SKIP"
 
 type Done = undefined | Promise<undefined>
 
@@ -27,7 +31,7 @@ interface AuthenticationAttempt {
 }
 
 export class CertificateAuthenticator {
-  readonly #host: PluginHost
+  readonly #host: NodeHost
   /**
    * Sessions check that a stored credential still exists, so mapped (stored) and unmapped credentials have
    * separate authenticators.
@@ -38,7 +42,7 @@ export class CertificateAuthenticator {
   readonly #logThrottle: LogThrottle
   #revocations: Revocations | undefined
 
-  constructor(host: PluginHost) {
+  constructor(host: NodeHost) {
     const options = { ...host, scheme: 'Certificate', identifier: 'subject_name' }
     this.#host = host
     this.#mapped = new Authenticator({ ...options, table: mappings })
@@ -94,6 +98,8 @@ export class CertificateAuthenticator {
     if (!found) return void explain?.('its issuer is asked whether it is revoked', 'unknown')
     return andThen(found, (status) => {
       if (status === 'revoked') return 'its issuer has revoked it'
+      if (status === 'unusable')
+        throw deny(request, 503, 'TLS certificate cannot be verified', unusableReason)
       return status === 'unknown' && mode === 'STRICT'
         ? 'its issuer did not report whether it is revoked'
         : client

@@ -9,6 +9,8 @@ import { extensionOf, textTags } from '../../../base/net/x509/x509.ts'
 
 export interface Client {
   readonly chain: Chain
+  /** The intermediate certificates that only the client has supplied, each with its issuer. */
+  readonly sentIssuers: readonly Chain[]
   /** The ids of the rows of `ca_certificates` in the chain. */
   readonly authorities: readonly string[]
   readonly fingerprint: string
@@ -64,6 +66,10 @@ export class ClientVerifier {
       const rows = this.#rows.filter((row) => chain.includes(certificateOf(row)))
       return {
         chain,
+        sentIssuers: chain
+          .slice(2)
+          .map((issuer, i): Chain => [chain[i + 1] as X509Certificate, issuer])
+          .filter(([one]) => !this.#trust.authorities.some(({ raw }) => raw.equals(one.raw))),
         authorities: rows.map(({ id }) => String(id)),
         fingerprint: chain[0].fingerprint256,
         ...namesOf(chain[0]),

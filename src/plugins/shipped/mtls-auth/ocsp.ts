@@ -14,11 +14,14 @@ import {
 } from '../../../base/net/der.ts'
 import type { Chain } from '../../../base/net/x509/chain.ts'
 import { extensionOf, fieldsOf, isSignedBy, isValidAt } from '../../../base/net/x509/x509.ts'
+import { IssuerUnavailable } from './errors.ts'
 
 const ocspAccess = '2b06010505073001'
 const ocspSigning = '1.3.6.1.5.5.7.3.9'
 const sha1Algorithm = Buffer.from('300906052b0e03021a0500', 'hex')
 const statusTags = { good: 0x80, revoked: 0xa1 } as const
+/** `internalError` and `tryLater` */
+const outageStatuses = ['02', '03']
 
 /** A response without `nextUpdate` is trusted for this long, which allows for clock skew. */
 const defaultValidityMs = 5 * 60_000
@@ -41,11 +44,16 @@ function identifiersOf([leaf, issuer]: Chain): Buffer[] {
 }
 
 /** @throws {Error} unless the response is the issuer's current status for this certificate */
-export function isRevokedByResponse(bytes: Buffer, chain: Chain, nowMs: number): boolean {
+export async function isRevokedByResponse(bytes: Buffer, chain: Chain, nowMs: number): Promise<boolean> {
   const response = readElement(bytes)
-  if (hexOf(partAt(response, 0)) !== '00') throw new Error('the responder rejected the request')
+  const status = hexOf(partAt(response, 0))
+  if (outageStatuses.includes(status)) throw new IssuerUnavailable('the responder reports an outage')
+  if (status !== '00') throw new Error('the responder rejected the request')
   const signed = readElement(partAt(response, 1, 0, 1).content)
-  if (!signersOf(signed, chain[1], nowMs).some((signer) => isSignedBy(signed, signer)))
+  const checks = signersOf(signed, chain[1], nowMs).map((signer) =>
+    isSignedBy(signed, signer).catch(() => false),
+  )
+  if (!(await Promise.all(checks)).includes(true))
     throw new Error('the response is not signed for the issuer')
   const statements = partsOf(partsOf(partAt(signed, 0)).find(({ tag }) => tag === tags.sequence))
   const statement = statements.find((one) => isAbout(one, chain))

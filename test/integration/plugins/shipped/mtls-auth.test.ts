@@ -25,6 +25,7 @@ import { eventually, nextEvent } from '../../../support/wait.ts'
 
 const missing = '401 No required TLS certificate was sent'
 const failed = '401 TLS certificate failed verification'
+const unusable = '503 TLS certificate cannot be verified'
 const demandsPolicy = 'policyConstraints=critical,requireExplicitPolicy:0'
 const dayMs = 24 * 60 * 60_000
 
@@ -644,15 +645,15 @@ describe('mtls-auth', () => {
       const der = Buffer.from(list.toString().replaceAll(/-.*-/g, ''), 'base64')
       for (const [body, expected] of [
         [der, 'alice'],
-        [issuing.list(stranger, []), failed],
-        [der.subarray(0, -1), failed],
+        [issuing.list(stranger, []), unusable],
+        [der.subarray(0, -1), unusable],
       ] as const) {
         reply = () => body
         expect(await send(listed)).equal(expected)
       }
       reply = () => list
       aheadMs = 2 * dayMs
-      expect(await send(listed)).equal(failed)
+      expect(await send(listed)).equal(unusable)
     })
 
     it('trusts the OCSP responses of the issuer and of its delegate, and no others @slow', async () => {
@@ -662,9 +663,9 @@ describe('mtls-auth', () => {
       for (const [state, expected] of [
         [{ good }, 'alice'],
         [{ good, signer: delegate(root) }, 'alice'],
-        [{ good, signer: delegate(stranger) }, failed],
-        [{ good, signer: asked }, failed],
-        [{ good: [alice] }, failed],
+        [{ good, signer: delegate(stranger) }, unusable],
+        [{ good, signer: asked }, unusable],
+        [{ good: [alice] }, unusable],
       ] as const) {
         reply = (request) =>
           request.length > 0 ? issuing.respond(request, { by: root, ...state }) : undefined

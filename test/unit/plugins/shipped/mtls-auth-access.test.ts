@@ -219,7 +219,7 @@ describe('the access phase of mtls-auth', () => {
       issuer = await new Upstream().start()
       issuer.answer = ({ method, url = '', headers }, response) => {
         calls.push([method, url, headers['content-type']].join(' ').trim())
-        response.writeHead(bodies[url] ? 200 : 404).end(bodies[url] ?? buildCrl(root))
+        response.writeHead(bodies[url] ? 200 : 503).end(bodies[url] ?? buildCrl(root))
       }
     })
     after(() => issuer.stop())
@@ -243,8 +243,8 @@ describe('the access phase of mtls-auth', () => {
       plugin.clock.advance(10_000)
       const failures = plugin.lines.map(({ fields }) => fields).filter(({ calls }) => calls)
       expect(failures).deep.equal([
-        { calls: 1, error: `${url}/a: status 404` },
-        { calls: 1, error: `${url}/b: status 404` },
+        { calls: 1, error: `${url}/a: status 503` },
+        { calls: 1, error: `${url}/b: status 503` },
       ])
     })
 

@@ -67,17 +67,17 @@ describe('the chain of a client certificate', () => {
     [() => generateKeyPairSync('ed25519').privateKey, ['ed25519']],
     [() => generateKeyPairSync('ed448').privateKey, ['ed448']],
   ] as const)
-    it(`can have certificates and revocation lists that are signed with ${algorithms.join(', ')}`, () => {
+    it(`can have certificates and revocation lists that are signed with ${algorithms.join(', ')}`, async () => {
       const by = buildAuthority('CN=root', { key: makeKey(), algorithm: algorithms[0] })
       for (const algorithm of algorithms) {
         const own = buildCertificate('CN=alice', { by, algorithm })
         expect(verdictOf(own, [], by), algorithm).equal('valid')
-        const list = readRevocationList(buildCrl(by, { revoked: [own], algorithm }), '', by.certificate)
+        const list = await readRevocationList(buildCrl(by, { revoked: [own], algorithm }), '', by.certificate)
         expect(isListed(list, own.certificate, builtAtMs), algorithm).equal(true)
       }
     })
 
-  it('can have SHA-1 only in the signature of the trusted root', () => {
+  it('can have SHA-1 only in the signature of the trusted root', async () => {
     const by = buildAuthority('CN=root', { key: rsa(), algorithm: 'rsa-sha1' })
     const verdicts = (['pss-sha256', 'pss-sha1', 'rsa-sha1'] as const).map((algorithm) =>
       verdictOf(buildCertificate('CN=alice', { by, algorithm }), [], by),
@@ -86,7 +86,9 @@ describe('the chain of a client certificate', () => {
     const weak = buildAuthority('CN=middle', { by: root, algorithm: 'ecdsa-sha1' })
     expect(verdictOf(below(weak), [weak])).equal('one of its issuers has a weak signature')
     const list = buildCrl(by, { algorithm: 'rsa-sha1' })
-    expect(() => readRevocationList(list, '', by.certificate)).throw('not signed by the issuer')
+    expect(await readRevocationList(list, '', by.certificate).catch(String)).include(
+      'not signed by the issuer',
+    )
   })
 
   it('needs RSA keys of 2,048 bits, also in the root', () => {

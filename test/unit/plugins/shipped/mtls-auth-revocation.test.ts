@@ -31,9 +31,9 @@ describe('revocation of a client certificate', () => {
     bob = buildCertificate('CN=bob', { by: root })
   })
 
-  function verdictOf(isRevoked: () => boolean): string {
+  async function verdictOf(isRevoked: () => Promise<boolean>): Promise<string> {
     try {
-      return isRevoked() ? 'revoked' : 'good'
+      return (await isRevoked()) ? 'revoked' : 'good'
     } catch (error) {
       return (error as Error).message
     }
@@ -42,7 +42,9 @@ describe('revocation of a client certificate', () => {
   describe('by a revocation list (RFC 5280, 5)', () => {
     const url = 'http://ca.test/list'
     const search = (bytes: Buffer, nowMs = builtAtMs) =>
-      verdictOf(() => isListed(readRevocationList(bytes, url, root.certificate), alice.certificate, nowMs))
+      verdictOf(async () =>
+        isListed(await readRevocationList(bytes, url, root.certificate), alice.certificate, nowMs),
+      )
 
     it('finds the URLs among the names of all distribution points', () => {
       const points = [
@@ -56,24 +58,29 @@ describe('revocation of a client certificate', () => {
       expect(listUrlsOf(certificate)).deep.equal([url, `${url}2`])
     })
 
-    it('reads both versions, and trusts a list until its next update but a revocation for ever', () => {
+    it('reads both versions, and trusts a list until its next update but a revocation for ever', async () => {
       const nextMs = builtAtMs + 1000
       for (const version of [{}, { extensions: [extension('2.5.29.20', integer(1))] }]) {
         const list = buildCrl(root, { ...version, nextMs, revoked: [bob] })
-        expect([search(list, nextMs), search(list, nextMs + 1)]).deep.equal(['good', 'the list is outdated'])
-        expect(search(buildCrl(root, { ...version, nextMs, revoked: [bob, alice] }), nextMs + 1)).equal(
+        expect([await search(list, nextMs), await search(list, nextMs + 1)]).deep.equal([
+          'good',
+          'the list is outdated',
+        ])
+        expect(await search(buildCrl(root, { ...version, nextMs, revoked: [bob, alice] }), nextMs + 1)).equal(
           'revoked',
         )
-        expect(search(buildCrl(root, { ...version, revoked: [alice] }))).equal('revoked')
-        expect(search(buildCrl(root, version), 2 * builtAtMs)).equal('good')
+        expect(await search(buildCrl(root, { ...version, revoked: [alice] }))).equal('revoked')
+        expect(await search(buildCrl(root, version), 2 * builtAtMs)).equal('good')
       }
     })
 
-    it('reads PEM after explanatory text, but never PEM that is quoted inside DER', () => {
+    it('reads PEM after explanatory text, but never PEM that is quoted inside DER', async () => {
       const pem = `Issuer: root\n-----BEGIN X509 CRL-----\n${buildCrl(root).toString('base64')}\n-----END X509 CRL-----\n`
-      expect(search(Buffer.from(pem))).equal('good')
+      expect(await search(Buffer.from(pem))).equal('good')
       expect(
-        search(buildCrl(root, { revoked: [alice], extensions: [extension('1.2.3', Buffer.from(pem))] })),
+        await search(
+          buildCrl(root, { revoked: [alice], extensions: [extension('1.2.3', Buffer.from(pem))] }),
+        ),
       ).equal('revoked')
     })
 
@@ -88,9 +95,9 @@ describe('revocation of a client certificate', () => {
       ['of changes since another list', false, extension('2.5.29.27', integer(1), true)],
     ]
     for (const [title, isComplete, scope] of scopes)
-      it(`${isComplete ? 'trusts a' : 'trusts no'} list ${title}`, () => {
+      it(`${isComplete ? 'trusts a' : 'trusts no'} list ${title}`, async () => {
         const list = buildCrl(root, { extensions: [extension('2.5.29.20', integer(2)), scope] })
-        expect(search(list)).equal(isComplete ? 'good' : 'the list covers only some of the revocations')
+        expect(await search(list)).equal(isComplete ? 'good' : 'the list covers only some of the revocations')
       })
   })
 
@@ -111,25 +118,25 @@ describe('revocation of a client certificate', () => {
       expect(responderUrlsOf(certificate)).deep.equal(['http://ca.test/ocsp'])
     })
 
-    it('reads only the status entry with the serial number, name and key of the issuer', () => {
+    it('reads only the status entry with the serial number, name and key of the issuer', async () => {
       const issuers = [buildAuthority('CN=root'), buildAuthority('CN=other', { key: root.key })]
       const others = [
         singleResponse(bob, root, 'good'),
         ...issuers.map((issuer) => singleResponse(alice, issuer, 'good')),
       ]
-      expect(read(respond(...others))).include('different certificate')
-      expect(read(respond(...others, singleResponse(alice, root, 'revoked')))).equal('revoked')
+      expect(await read(respond(...others))).include('different certificate')
+      expect(await read(respond(...others, singleResponse(alice, root, 'revoked')))).equal('revoked')
     })
 
-    it('treats neither an unknown certificate nor an error response as a good status', () => {
-      expect(read(respond(singleResponse(alice, root, 'unknown')))).include('does not know')
+    it('treats neither an unknown certificate nor an error response as a good status', async () => {
+      expect(await read(respond(singleResponse(alice, root, 'unknown')))).include('does not know')
       const tryLater = 3
-      expect(read(buildOcspResponse(root, [singleResponse(alice, root, 'good')], tryLater))).include(
-        'rejected',
+      expect(await read(buildOcspResponse(root, [singleResponse(alice, root, 'good')], tryLater))).include(
+        'outage',
       )
     })
 
-    it('trusts a good status until its next update, or else for five minutes', () => {
+    it('trusts a good status until its next update, or else for five minutes', async () => {
       const extensions = element(0xa1, sequence(extension('1.2.3', sequence())))
       for (const [lifeMs, ...fields] of [
         [1000, nextUpdate(builtAtMs + 1000)],
@@ -137,23 +144,23 @@ describe('revocation of a client certificate', () => {
         [300_000, extensions],
       ] as const) {
         const response = respond(singleResponse(alice, root, 'good', ...fields))
-        expect([read(response, lifeMs), read(response, lifeMs + 1)]).deep.equal([
+        expect([await read(response, lifeMs), await read(response, lifeMs + 1)]).deep.equal([
           'good',
           'the response is outdated',
         ])
       }
-      expect(read(respond(singleResponse(alice, root, 'revoked')), builtAtMs)).equal('revoked')
+      expect(await read(respond(singleResponse(alice, root, 'revoked')), builtAtMs)).equal('revoked')
     })
 
-    it('trusts a delegate only for OCSP signing, and only while it is valid', () => {
+    it('trusts a delegate only for OCSP signing, and only while it is valid', async () => {
       const delegate = (usage: string) =>
         buildCertificate('CN=ocsp', { by: root, toMs: builtAtMs, extensions: [extendedUsage(usage)] })
       const signedBy = (signer: BuiltCertificate) =>
         buildOcspResponse(signer, [singleResponse(alice, root, 'good')])
       const response = signedBy(delegate('1.3.6.1.5.5.7.3.9'))
-      expect(read(response)).equal('good')
-      expect(read(response, 1)).include('not signed for the issuer')
-      expect(read(signedBy(delegate('1.3.6.1.5.5.7.3.2')))).include('not signed for the issuer')
+      expect(await read(response)).equal('good')
+      expect(await read(response, 1)).include('not signed for the issuer')
+      expect(await read(signedBy(delegate('1.3.6.1.5.5.7.3.2')))).include('not signed for the issuer')
     })
   })
 })
