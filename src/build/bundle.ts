@@ -102,8 +102,9 @@ export async function writeBundle(dist: string): Promise<void> {
     }),
   ])
   await Promise.all(results.flatMap(({ outputFiles }) => outputFiles).map((file) => writeOutput(dist, file)))
-  // The Lua libraries read these files relative to their own location.
-  for await (const path of glob('src/**/*.lua', { cwd: root })) await cp(join(root, path), join(dist, path))
+  // The Lua libraries and the plugin servers' launcher find these files relative to their own location.
+  for await (const path of glob('src/**/*.{lua,cjs}', { cwd: root }))
+    await cp(join(root, path), join(dist, path))
   const inputs = results.flatMap(({ metafile }) => Object.keys(metafile.inputs))
   await writeFile(join(dist, 'LICENSES'), await licencesOf(root, inputs))
 }

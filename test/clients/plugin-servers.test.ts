@@ -225,8 +225,8 @@ describe('plugin servers', () => {
         await node.logged(new RegExp(`${guard} hangs.*a plugin server wrote a line`))
       })
 
-      it('returns 503 for an exception, unless the server hides it as the manual describes', async () => {
-        expect(await statusOf(guard, { 'x-task': 'raise' })).to.equal(guard === 'js-guard' ? 200 : 503)
+      it('rejects the request after an exception', async () => {
+        expect(await statusOf(guard, { 'x-task': 'raise' })).to.equal(guard === 'js-guard' ? 500 : 503)
       })
 
       for (const signal of ['SIGKILL', 'SIGSTOP'])
@@ -260,11 +260,13 @@ describe('plugin servers', () => {
     expect(await Promise.all(sent)).to.deep.equal([200, 403, 403])
   })
 
-  it('reports an unparsable body to Python as an error, and to JavaScript, which would hide that, as undefined', async () => {
+  it('reports an unparsable body to Python and JavaScript as an error', async () => {
     const headers = { ...key, 'x-task': 'body' }
     const { status, text } = await node.call('/python-guard', { headers })
     expect([status, text]).to.deep.equal([400, 'exception from kong.request.get_body: missing content type'])
-    expect(await statusOf('js-guard', headers)).to.equal(400)
+    expect((await node.call('/js-guard', { headers })).text).to.match(
+      /get_body failed: +missing content type/,
+    )
   })
 
   for (const [guard, captures] of Object.entries({ 'go-guard': '[1]', 'python-guard': "['/y', []]" }))

@@ -9,7 +9,7 @@ const routineLines = [
   /^\s*$/,
   // Servers log this for each health probe.
   /no plugin instance #-1/,
-  // The JavaScript server rejects the errors of PDK calls, as msgpack-wire.ts intends.
+  // An unpatched JavaScript server rejects the errors of PDK calls, as msgpack-wire.ts intends.
   /method step_error not implemented/,
   // A server in Go reports each connection that ends.
   /^[\d/]+ [\d:]+ (EOF|\w+ unix .* closed network connection)$/,

@@ -2,6 +2,7 @@
 // exits.
 import { spawn } from 'node:child_process'
 import type { Readable } from 'node:stream'
+import { fileURLToPath } from 'node:url'
 import { describeError } from '../../base/errors.ts'
 
 /**
@@ -24,7 +25,9 @@ export interface ServerCommand {
 
 export function startCommand([program = '', ...args]: readonly string[], cwd: string): ServerCommand {
   const variables = Object.entries(process.env).filter(([name]) => !withheldVariables.test(name))
-  const options = { cwd, env: Object.fromEntries(variables), detached: true }
+  const patch = fileURLToPath(new URL('./js-server-patch.cjs', import.meta.url))
+  const NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --require ${JSON.stringify(patch)}`
+  const options = { cwd, env: { ...Object.fromEntries(variables), NODE_OPTIONS }, detached: true }
   const child = spawn(program, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] })
   const watchdog = spawn('/bin/sh', ['-c', watchdogScript], {
     ...options,

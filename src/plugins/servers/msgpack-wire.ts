@@ -41,8 +41,8 @@ class MsgpackWire implements Wire {
 
   reply({ name }: PdkCall, { value, error }: PdkResult): Promise<PdkCall | undefined> {
     if (error === undefined) return this.#resume('Step', resultData(name, value))
-    // Kong sends `StepError`, which throws in the plugin. The JavaScript server would hide that exception and
-    // let the request pass. Only the Python server accepts this spelling, so JavaScript gets undefined.
+    // Kong sends `StepError`, which throws in the plugin. Without node/host/js-server-patch.cjs, the
+    // JavaScript server would hide that exception. It then rejects this spelling, and gets undefined.
     return this.#resume('step_error', error).catch((failure) => {
       if (failure instanceof Refused && /not implemented$/.test(failure.message)) return this.#resume('Step')
       throw failure

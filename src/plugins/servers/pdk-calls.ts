@@ -50,6 +50,8 @@ export function handlePdkCall(
   context: PdkContext,
   { name, args }: PdkCall,
 ): CallOutcome | Promise<CallOutcome> {
+  // node/host/js-server-patch.cjs makes this call.
+  if (name === 'kong.exception') throw new Error("the plugin threw an exception; see its server's output")
   if (!callName.test(name)) throw new TypeError(`${name.slice(0, 100)} does not exist in Troop`)
   if (name === 'kong.log.serialize')
     return { value: toBytes(JSON.stringify(context.stateIn(['log']).record)) }
@@ -76,7 +78,7 @@ function encodingCost(value: LuaValue): number {
 
 function resultOf(name: string, value: LuaValue, errorMessage: LuaValue): PdkResult {
   if (value || typeof errorMessage !== 'string') return { value }
-  // Only Python gets errors, and a security plugin must not mistake an unread body for an empty body.
+  // An unpatched JavaScript server gets no errors, and would mistake an unread body for an empty body.
   if (name === 'kong.request.get_raw_body') throw new Error(`${name}: ${toText(errorMessage)}`)
   return { value, error: toText(errorMessage) }
 }

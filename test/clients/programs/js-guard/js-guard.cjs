@@ -13,7 +13,7 @@ class Plugin {
     if (task === 'raise') throw new Error('as asked')
     if (task === 'roles' && !(await kong.ctx.shared.get('roles')).includes('admin'))
       return kong.response.exit(403)
-    if (task === 'body' && !(await kong.request.getBody())) return kong.response.exit(400)
+    if (task === 'body') await kong.request.getBody().catch(({ message }) => kong.response.exit(400, message))
     if (task === 'sleep') await setTimeout(Number(await kong.request.getHeader('x-ms')))
     if (task === 'echo') {
       const seen = `${(await kong.router.getRoute()).name} ${await kong.nginx.get_tls1_version_str()}`
