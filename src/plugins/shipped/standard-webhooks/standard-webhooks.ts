@@ -4,9 +4,11 @@ import { memoize } from '../../../base/memoize.ts'
 import { withoutPartialReference } from '../../../model/checks/formats.ts'
 import { Fault } from '../../../model/fault.ts'
 import { described, notForConsumers, record, required, text } from '../../../model/fields.ts'
+import type { InternalRequest } from '../../api/internal-request.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { hmacVerifier } from '../../kit/auth/mac.ts'
+import { deny } from '../../kit/denial.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 
 const prefix = 'whsec_'
@@ -38,11 +40,13 @@ export const standardWebhooks = defineShippedPlugin({
   },
   open: ({ clock }) => ({
     async access(request, config) {
-      const [id, timestamp, signatures] = ['id', 'timestamp', 'signature'].map((name) =>
-        request.headers.get(`webhook-${name}`),
-      )
+      const [id, timestamp] = signedHeaders.map((name) => signedValue(request, name))
+      const signatures = request.headers.get('webhook-signature')
       const isFresh = Math.abs(clock.now() / 1000 - Number(timestamp)) <= config.tolerance_second
       if (!id || !timestamp || !signatures || !isFresh) throw rejection
+      // With a fraction, the start of the signed body could be moved into the timestamp.
+      if (!/^\d+$/.test(timestamp))
+        throw deny(request, 400, 'Bad request', 'webhook-timestamp is not an integer')
       // The sender has signed the body before request-transformer edited it.
       const body = await request.readIncomingBody()
       const text = `${id}.${timestamp}.${body.toString('latin1')}`
@@ -60,6 +64,16 @@ export const standardWebhooks = defineShippedPlugin({
 })
 
 const rejection = new Refusal(400, 'Bad request')
+
+const signedHeaders = ['webhook-id', 'webhook-timestamp']
+
+/** The service detects replays by the id, so it must get no other value than the signed one. */
+function signedValue(request: InternalRequest, name: string): string | undefined {
+  request.reserveHeader?.(name)
+  const [value, ...others] = request.headers.all(name)
+  if (others.length > 0) throw deny(request, 400, 'Bad request', `${name} is repeated`)
+  return value
+}
 
 /** An empty variable in `whsec_$SECRET` leaves only the prefix, with which anybody could sign. */
 function lacksKey(secret: string): boolean {

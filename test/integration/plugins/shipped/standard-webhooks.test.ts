@@ -37,6 +37,24 @@ describe('standard-webhooks', () => {
     expect(await post(`${sign('old', '{"ä":1}')} v1a,x ${sign('s3cret', '{"ä":1}')}`)).equal(200)
   })
 
+  it('gives the service no id but the signed one', async () => {
+    const signed = [
+      'webhook-id',
+      'm1',
+      'webhook-timestamp',
+      String(now),
+      'webhook-signature',
+      sign('s3cret', ''),
+    ]
+    expect((await plugin.send('/', [...signed, 'webhook-id', 'm2'])).status).equal(400)
+    expect((await plugin.send('/', [...signed, 'webhook_id', 'm2'])).status).equal(200)
+    expect(plugin.upstream.seen.at(-1)?.headers).not.have.property('webhook_id')
+  })
+
+  it('rejects the start of a signed body as the fraction of its timestamp', async () => {
+    expect(await post(sign('s3cret', '5.99'), '99', now + 0.5)).equal(400)
+  })
+
   it('reads a long body once for any number of signatures', async () => {
     const start = process.cpuUsage()
     expect(await post('v1, '.repeat(3000), 'x'.repeat(2 ** 20))).equal(400)
