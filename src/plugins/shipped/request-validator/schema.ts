@@ -44,7 +44,7 @@ export const schema = {
         ),
         content_type_parameter_validation: described(
           flag(true),
-          'Rejects a `charset` that the entry in `allowed_content_types` does not have.',
+          'Rejects a `charset` other than that of the entry in `allowed_content_types`, or UTF-8 if it has none.',
         ),
         array_length_compat: described(
           flag(true),

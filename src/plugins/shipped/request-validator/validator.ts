@@ -109,7 +109,7 @@ function bodyRulesOf(config: ValidatorConfig, memory: ParseMemory) {
     const allowed = allowedTypesOf(config)
     const allows = (type: MediaType, { essence, charset }: MediaType) =>
       rangesOf(type).includes(essence) &&
-      (!config.content_type_parameter_validation || type.charset === undefined || type.charset === charset)
+      (!config.content_type_parameter_validation || [undefined, charset ?? 'utf-8'].includes(type.charset))
     return {
       unchecked: content.unchecked,
       // decK writes `{}` for an operation without a body.

@@ -81,10 +81,13 @@ describe('request-validator', () => {
     }
   })
 
-  it('rejects a charset that is not listed, unless that check is off', async () => {
+  it('rejects a charset that is neither listed nor UTF-8, unless that check is off', async () => {
     const utf8 = 'application/json; charset=utf-8'
     await use({ type: 'integer' })
-    expect(await postAs(utf8)).equal('400 Content-Type must be application/json')
+    expect(await postAs(utf8)).equal('valid')
+    expect(await postAs('application/json; charset=latin1')).equal(
+      '400 Content-Type must be application/json',
+    )
     await use({ type: 'integer' }, { allowed_content_types: ['application/json; charset=UTF-8'] })
     expect([await postAs(utf8), await postAs('application/json')]).deep.equal(['valid', 'valid'])
     await use({ type: 'integer' }, { content_type_parameter_validation: false })
