@@ -53,9 +53,26 @@ export function confirmPreflight(
 /** Frameworks such as WordPress take the method from these headers. No browser sends one with a preflight. */
 const methodOverrides = ['x-http-method-override', 'x-http-method', 'x-method-override']
 
-/** WordPress obeys `_method` even in a preflight. PHP reads a few other spellings as that name. */
+/** PHP reads a few other spellings as `_method`. */
+const methodParameter = /^ *[_.]method(?:[[\0]|$)/
+
+/**
+ * Returns the methods that a service could use in place of the request's own. Spellings of the headers with
+ * `_` are then not forwarded.
+ */
+export function overridingMethods(request: InternalRequest): string[] {
+  const { headers, query } = request
+  for (const name of methodOverrides) request.reserveHeader?.(name)
+  const parameters = query && /method|%/.test(query) ? Object.entries(parseQuery(query)) : []
+  return [
+    ...methodOverrides.flatMap((name) => headers.all(name)),
+    ...parameters.flatMap(([name, values]) => (methodParameter.test(name) ? values : [])),
+  ].map((method) => String(method).trim().toUpperCase())
+}
+
+/** WordPress obeys `_method` even in a preflight. */
 export function hasMethodParameter(query: string | undefined): boolean {
-  return Object.keys(parseQuery(query)).some((name) => /^ *[_.]method(?:[[\0]|$)/.test(name))
+  return Object.keys(parseQuery(query)).some((name) => methodParameter.test(name))
 }
 
 function isPlainOptions(request: InternalRequest): boolean {

@@ -1,7 +1,7 @@
 // The reason why a request is invalid. It never contains text from the request.
 import type { Json } from '../../../base/json.ts'
 import type { RequestPart } from '../../../reports/request-violation.ts'
-import { StepsExceeded } from './schema/errors.ts'
+import { OtherSpelling, StepsExceeded } from './schema/errors.ts'
 import type { Validate } from './schema/schema-compiler.ts'
 import type { StepBudget } from './schema/step-budget.ts'
 
@@ -38,6 +38,7 @@ export function checkValue(
     const found = validate(value, steps)
     return found && { subject, ...found }
   } catch (error) {
+    if (error instanceof OtherSpelling) return { subject, rule: error.message }
     if (!(error instanceof StepsExceeded)) throw error
     const advice = error.advice ? `${error.advice}; ` : ''
     return {

@@ -7,7 +7,7 @@ import type { CompileResult } from '../../../model/entities/plugins.ts'
 import type { TypedRowsRequest } from '../../api/internal-request.ts'
 import type { NodeHost } from '../../api/node-host.ts'
 import type { AccessTools } from '../../api/plugin.ts'
-import { hasMethodParameter } from '../../api/preflight.ts'
+import { hasMethodParameter, overridingMethods } from '../../api/preflight.ts'
 import { checkMemoryToCompile, compileField } from '../../kit/validation/compilation.ts'
 import { ParameterValues } from '../../kit/validation/parameter-values.ts'
 import { checkBody } from '../../kit/validation/request-body.ts'
@@ -113,11 +113,13 @@ async function checkRequest(config: OasConfig, validation: Validation): Promise<
   if (path === undefined) return noOperation
   const announced = announcedMethod(request)
   if (announced && paths.findAll(announced, path).length > 0 && validation.skipsPreflight()) return undefined
-  const matches = paths.findAll(request.method, path)
-  if (matches.length === 0) return noOperation
-  for (const match of matches) {
-    const violation = await checkMatch(match, validation)
-    if (violation) return violation
+  for (const method of new Set([request.method, ...overridingMethods(request)])) {
+    const matches = paths.findAll(method, path)
+    if (matches.length === 0) return noOperation
+    for (const match of matches) {
+      const violation = await checkMatch(match, validation)
+      if (violation) return violation
+    }
   }
   return undefined
 }

@@ -44,6 +44,30 @@ describe('oas-validation', () => {
   const post = (body: RawRequest['body'], headers = jsonType) =>
     send('/', headers, { method: 'POST', ...(body !== undefined && { body }) })
 
+  it('applies the schema of a property to the spellings that Go reads as its name', async () => {
+    const invalid = (name: string) =>
+      `400 body must not have an invalid value under another spelling of "${name}"`
+    await use(payments)
+    expect(await post('{"amount":1,"Amount":-1}')).equal(invalid('amount'))
+    expect(await post('{"amount":1,"ITEMſ":["a"]}')).equal(invalid('items'))
+    expect(await post('{"amount":1,"Items":[1],"other":"a"}')).equal('valid')
+
+    const properties = { id: integer, ID: { type: 'string' } }
+    const condition = { not: { required: ['role'], properties: { role: { const: 'admin' } } } }
+    await use(documentOf({ '/': { post: { requestBody: bodyOf({ properties, ...condition }) } } }))
+    expect(await post('{"id":1,"ID":"a","other":1}')).equal('valid')
+    expect(await post('{"role":"admin","Role":"user"}')).equal(invalid('role'))
+  })
+
+  it('also checks the operation that a method override selects', async () => {
+    const needsKey = { parameters: [{ in: 'query', name: 'key', required: true }] }
+    await use(documentOf({ '/': { get: {}, put: needsKey } }))
+    expect(await send('/', ['X-HTTP-Method-Override', 'DELETE'])).equal(noOperation)
+    expect(await send('/?%5Fmethod=put')).equal('400 query parameter key is required')
+    expect(await send('/?key=1', ['X-HTTP-Method', 'PUT', 'X_Method_Override', 'DELETE'])).equal('valid')
+    expect(plugin.upstream.seen.at(-1)?.headers).not.have.property('x_method_override')
+  })
+
   describe('paths', () => {
     it('rejects unknown paths and methods, and never matches a suffix', async () => {
       await use(documentOf({ '/pets': { get: {} } }))

@@ -20,3 +20,9 @@ export class StepsExceeded extends Error {
     this.advice = advice
   }
 }
+
+/**
+ * A property has an invalid value under another spelling of its name. This ends the validation, because as a
+ * plain violation it would count in favor of the value inside `not` or `if`.
+ */
+export class OtherSpelling extends Error {}
