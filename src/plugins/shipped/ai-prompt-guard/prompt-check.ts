@@ -31,6 +31,16 @@ const promptNames = ['messages', 'prompt', 'contents', 'input']
 const systemNames = ['system', 'systemInstruction', 'system_instruction']
 /** A model reads these members in addition to the prompt. All but the first are llama.cpp's. */
 const auxiliaryNames = ['suffix', 'input_prefix', 'input_suffix', 'input_extra', 'chat_template_kwargs']
+/** The application defines tools and output formats, like the system prompt. A model reads them too. */
+const definitionNames = [
+  'tools',
+  'functions',
+  'toolConfig',
+  'response_format',
+  'text',
+  'generationConfig',
+  'generation_config',
+]
 /** In OpenAI's Responses API, these members refer to messages that the provider has stored. */
 const historyNames = ['previous_response_id', 'conversation']
 const innerNames = ['role', 'content', 'parts', 'type', 'text', 'output', 'instructions']
@@ -61,7 +71,8 @@ function checkTexts(request: PluginRequest, prompt: JsonObject, config: GuardCon
   using _reservation = reserveForPrompt(request, checkCost)
   const { allowed, denied } = patternsOf(config)
   const messages = checkedMessages(prompt, config)
-  if (denyOnlyTexts(prompt, messages).some((text) => denied.some((matches) => matches(text)))) rejectPrompt()
+  if (denyOnlyTexts(prompt, messages, config).some((text) => denied.some((matches) => matches(text))))
+    rejectPrompt()
   // Providers join the parts of a message with or without a space, so both variants must pass.
   for (const text of new Set(
     ['', ' '].map((separator) => checkedText(prompt, messages, config, separator)),
@@ -92,11 +103,13 @@ function checkedText(
  * Returns the strings that are matched only against `deny_patterns`: they can reject a prompt, but not allow
  * it.
  */
-function denyOnlyTexts(prompt: JsonObject, messages: JsonObject[]): string[] {
+function denyOnlyTexts(prompt: JsonObject, messages: JsonObject[], config: GuardConfig): string[] {
   const messageExtras = messages.map(({ role: _, content = null, ...others }) =>
     prompt.prompt == null ? [others, callsIn(content)] : content,
   )
-  const texts = stringsIn([messageExtras, auxiliaryNames.map((name) => prompt[name] ?? null)])
+  if (config.match_all_roles && hasOtherSpelling(prompt, definitionNames)) rejectPrompt()
+  const names = config.match_all_roles ? [...auxiliaryNames, ...definitionNames] : auxiliaryNames
+  const texts = stringsIn([messageExtras, names.map((name) => prompt[name] ?? null)])
   // A server may parse the JSON in a call's arguments, so that the model reads it without the escapes.
   const decoded = texts.map((text) => text.replace(jsonEscape, (one) => JSON.parse(`"${one}"`)))
   return [...new Set([...texts, ...decoded])]

@@ -48,6 +48,13 @@ describe('the prompt plugins', () => {
       expect(await passes(user('salary'), system('hi'))).equal(false)
     })
 
+    it('reads the descriptions of tools if it reads all roles', async () => {
+      const prompt = { messages: [user('hi')], tools: [{ function: { description: 'salary' } }] }
+      expect(await outcomeOf(prompt)).deep.equal(prompt)
+      await plugin.configure({ deny_patterns, match_all_roles: true })
+      expect(await outcomeOf(prompt)).equal('bad request')
+    })
+
     it('reads lists of parts in each format, also across part boundaries', async () => {
       for (const llm_format of ['openai', 'bedrock', 'gemini']) {
         await plugin.configure({ deny_patterns, llm_format })
