@@ -135,7 +135,7 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
   'response-ratelimiting': () => ['negative usage is ignored, and the service gets X-RateLimit-Remaining-*'],
   'response-transformer': (config) => transformerDifferences(config, 'json'),
   session: () => [newLogin, 'a session ends when its credential is deleted or expires'],
-  'standard-webhooks': () => ['a timestamp far in the future is rejected'],
+  'standard-webhooks': () => ['a timestamp that is far in the future or fractional is rejected'],
   statsd: ({ metrics }) => [
     'packets have several lines and no shdict_usage',
     isSampled(metrics) && samplingDifference,
@@ -162,7 +162,7 @@ function validatorDifferences(config: JsonObject): Differences {
     // The api_spec of oas-validation can be percent-encoded.
     hasMatch(config, /(?:\b|%[\dA-Fa-f]{2})format\b/) &&
       act('format is not checked, so invalid values reach the service; use pattern instead'),
-    'ambiguous or very complex JSON is rejected',
+    'ambiguous or very complex JSON is rejected, and keys are checked in any letter case',
   ]
 }
 

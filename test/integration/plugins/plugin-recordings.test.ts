@@ -59,6 +59,10 @@ const differences: Readonly<Record<string, readonly string[]>> = {
   'Templates see the request as it came': [
     'request-transformer: template of a removed header, in the query only',
   ],
+  'A body that cannot be read does not pass a rule that hides a field': [
+    'request-transformer: json that is none',
+    'response-transformer: bad json',
+  ],
   'Large numbers keep their digits': ['response-transformer: big numbers'],
   'A node has one cache for all names of dictionaries': ['proxy-cache: bad dictionary'],
   'A private response is not stored': ['proxy-cache: cookie', 'proxy-cache: cookie again'],

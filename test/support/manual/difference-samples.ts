@@ -112,6 +112,13 @@ export const reported: readonly (readonly [Sample, finding: string, ...phrases: 
   [plugin('cors', { headers: ['*'] }), 'Authorization', 'In **cors**'],
   [plugin('proxy-cache'), 'fewer responses', 'fewer hits', 'cache hits wait'],
   [edits({ remove: { headers: ['Upgrade'] } }), 'no effect', 'rules for the headers'],
+  [edits({ remove: { body: ['a'] } }), 'cannot read', 'decompresses gzip'],
+  [
+    plugin('response-transformer', { remove: { json: ['a'] } }),
+    'malformed JSON',
+    '502 for a malformed object',
+  ],
+  [plugin('mtls-auth', { ca_certificates: [id] }), 'causes a 503', 'unusable revocation data'],
   [edits({ add: { headers: ['X-Debug:'] } }), 'empty string', 'rule without a value'],
   [edits({ add: { headers: ['x_a:1'] } }), 'as written', 'names in their rules'],
   [edits({ remove: { headers: ['a'] }, add: { headers: ['A:1'] } }), 'earlier ones', 'Each transformer rule'],
@@ -266,6 +273,7 @@ export const unsampled: Readonly<Record<string, readonly string[]>> = {
   'it matters only if the server compares the two names': ['does not change [the SNI'],
   'it depends on DNS': ['The SRV records for a service', 'expired DNS answer'],
   'it depends on an unusual request or response': [
+    'An exception in a JavaScript plugin',
     'a trailing dot',
     'encoded line break',
     'an absolute URL',

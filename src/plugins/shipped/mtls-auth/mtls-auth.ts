@@ -19,6 +19,10 @@ export const mtlsAuth = defineShippedPlugin({
   traits: {
     role: ({ skip_consumer_lookup }) => (skip_consumer_lookup === true ? 'identifies' : 'finds-consumers'),
     credentialNames: () => [],
+    describeStricterCheck: ({ revocation_check_mode }) =>
+      revocation_check_mode === 'SKIP'
+        ? undefined
+        : 'an outdated, missing or LDAP-only CRL causes a 503: fix it, or set revocation_check_mode to SKIP',
     plainFields: ['ca_certificates', 'default_consumer', 'anonymous'],
     harmlessValues: { 'config.ssl_verify': harmlessOnlyIfUnset },
   },

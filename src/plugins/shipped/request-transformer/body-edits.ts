@@ -38,6 +38,7 @@ function applyEdits(request: PluginRequest, values: NamedValues, edits: Edits): 
 }
 
 const json = 'application/json'
+const form = 'application/x-www-form-urlencoded'
 
 /**
  * Services disagree about which of several types counts, and some search the whole header, so any mention of
@@ -45,7 +46,7 @@ const json = 'application/json'
  */
 const formats = [
   [json, /[/+](?:x-)?json/i],
-  ['application/x-www-form-urlencoded', /application\/x-www-form-urlencoded/i],
+  [form, /application\/x-www-form-urlencoded/i],
   ['multipart/form-data', /multipart\/form-data/i],
 ] as const
 
@@ -75,11 +76,8 @@ async function editOrReject(request: PluginRequest, edits: Edits): Promise<undef
   const isReadable = (charset: string) =>
     asciiCharset.test(charset) || (doubleByteCharset.test(charset) && (format !== json || isAscii(body)))
   if (!charsetsOf(type).every(isReadable)) throw reject(415, 'has an unsupported charset')
-  readerFor(
-    request,
-    format,
-    type,
-  )(body, (values) => {
+  const read = readerFor(request, format, type)
+  read(body, (values) => {
     if (values instanceof Multipart && values.isAmbiguous(body, type)) throw reject(400, 'is malformed')
     if (values) applyEdits(request, values, edits)
     else if (format !== json || resemblesJsonObject(body)) throw reject(400, 'is malformed')
@@ -87,8 +85,9 @@ async function editOrReject(request: PluginRequest, edits: Edits): Promise<undef
 }
 
 /**
- * FastAPI reads a body without a type as JSON. But it may also be any upload, so an unreadable one is not
- * rejected. It gets the type that it has by default (RFC 9110, 8.3), which no service parses.
+ * FastAPI reads a body without a type as JSON, and Rack reads that of a POST as a form. But it may also be
+ * any upload, so it is neither rejected nor edited as a form. It gets the type that it has by default (RFC
+ * 9110, 8.3), which no service parses.
  */
 async function editUntyped(request: PluginRequest, edits: Edits): Promise<undefined> {
   const markAsBytes = () => request.headers.set('Content-Type', 'application/octet-stream')
@@ -97,13 +96,19 @@ async function editUntyped(request: PluginRequest, edits: Edits): Promise<undefi
     markAsBytes()
   })
   if (!body?.length) return
-  readerFor(
-    request,
-    json,
-    '',
-  )(body, (values) => {
+  if (request.method === 'POST' && hasHiddenFormField(request, body, edits)) markAsBytes()
+  const read = readerFor(request, json, '')
+  read(body, (values) => {
     if (values) applyEdits(request, values, edits)
     else if (resemblesJsonObject(body)) markAsBytes()
+  })
+}
+
+function hasHiddenFormField(request: PluginRequest, body: Buffer, edits: Edits): boolean {
+  const read = readerFor(request, form, '')
+  return read(body, (values) => {
+    if (values) editAllSpellings(values, { ...edits, add: [], append: [] })
+    return values?.bytes() !== undefined
   })
 }
 

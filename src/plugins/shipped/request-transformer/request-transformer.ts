@@ -14,7 +14,7 @@ import type { PluginRequest } from '../../api/request.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { headerValue } from '../../kit/auth/identity.ts'
 import { headerNames, headerPairs, headerRenames, names, pairs } from '../../kit/editing/edit-schema.ts'
-import { type Edits, editsOf, headerEditsOf, mapValues } from '../../kit/editing/edits.ts'
+import { type Edits, editsOf, headerEditsOf, hidesValues, mapValues } from '../../kit/editing/edits.ts'
 import { isFieldValue } from '../../kit/header-field.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { transformerEdits } from '../../kit/request-notes.ts'
@@ -56,6 +56,10 @@ export const requestTransformer = defineShippedPlugin({
   priority: 801,
   traits: {
     role: 'intercepts',
+    describeStricterCheck: (config) =>
+      hidesValues(editsOf(config, 'body'))
+        ? 'bodies that the rules cannot read are rejected: have clients send valid UTF-8, plain or with gzip'
+        : undefined,
     guardsHeaders: editsHeaders,
     plainFields: ['http_method', 'remove', 'rename'],
     runsLua: memoize(runsLua),

@@ -16,6 +16,7 @@ import {
 import {
   editsOf,
   headerEditsOf,
+  hidesValues,
   mapValues,
   type Pair,
   pairOf,
@@ -52,7 +53,15 @@ export const responseTransformer = defineShippedPlugin({
     usualFields: ['add.headers', 'replace.headers', 'remove.headers', 'remove.json'],
   },
   priority: 800,
-  traits: { role: 'harmless', plainFields: ['remove', 'rename'], editedResponseHeaders },
+  traits: {
+    role: 'harmless',
+    plainFields: ['remove', 'rename'],
+    editedResponseHeaders,
+    describeStricterCheck: (config) =>
+      hidesValues(editsOf(config, 'json'))
+        ? 'a malformed JSON object from the service causes a 502: fix its JSON or its Content-Type'
+        : undefined,
+  },
   streams: 'skips',
   foresees: true,
   schema: {

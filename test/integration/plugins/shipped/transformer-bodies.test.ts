@@ -111,8 +111,13 @@ describe('request-transformer with a rule that hides a field', () => {
     expect(await post(typed('application/stream+json'), admin)).equal(415)
   })
 
-  it('marks a body without a type as bytes if it could be an unreadable object', async () => {
-    for (const body of [utf16(admin), latin1(admin.padEnd(heldBytesMax + 1))]) {
+  it('marks a body without a type as bytes if it could be an unreadable object or a form with the field', async () => {
+    for (const body of [
+      latin1('a=1&admin=1'),
+      latin1('{"a":"&admin=1&"}'),
+      utf16(admin),
+      latin1(admin.padEnd(heldBytesMax + 1)),
+    ]) {
       expect(await post([], body)).equal(body.toString('latin1'))
       expect(received.type).equal('application/octet-stream')
     }
