@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import type { Json } from '../json.ts'
 
 const [space, percent, plus] = [0x20, 0x25, 0x2b]
@@ -21,11 +22,16 @@ export function parseQuery(query: string | undefined): { [name: string]: Json } 
 /** Decodes a name or a value. Text that is not valid percent-encoding stays as it is. */
 export function decodeParameter(text: string): string {
   if (!text.includes('%') && !text.includes('+')) return text
-  try {
-    return decodeURIComponent(withSpaces(text))
-  } catch {
-    return text
-  }
+  // `decodeURIComponent` only gets text that it accepts, since an exception for each field would be slow.
+  if (!/%(?![0-7][\da-f])/i.test(text)) return decodeURIComponent(withSpaces(text))
+  if (/%(?![\da-f]{2})/i.test(text)) return text
+  const bytes = unescapeBytes(Buffer.from(text))
+  return isUtf8(bytes) ? bytes.toString() : text
+}
+
+/** Decodes the valid escapes of any text, as PHP does. */
+export function decodeLoosely(text: string): string {
+  return /[%+]/.test(text) ? unescapeBytes(Buffer.from(text)).toString() : text
 }
 
 /** `replaceAll` allocates up to 64 bytes for each plus sign, which adds up in a large form. */

@@ -1,4 +1,4 @@
-import type { JsonObject } from '../../base/json.ts'
+import type { Json, JsonObject } from '../../base/json.ts'
 import { host, name } from '../checks/formats.ts'
 import {
   described,
@@ -21,7 +21,7 @@ const milliseconds = integer(1, 2_147_483_646, { default: defaultTimeoutMs })
 export const services = {
   name: 'services',
   description:
-    'A service is an application that Troop forwards requests to. When you create or update one, you can use `url` as shorthand for `protocol`, `host`, `port` and `path`. It must agree with any of these that you also set, except in a PATCH, where it replaces them.',
+    'A service is an application that Troop forwards requests to. When you create or update one, you can use `url` as shorthand for `protocol`, `host`, `port` and `path`. It must agree with any of these that you also set, but `path` can be longer. In a PATCH, it replaces them.',
   // The manual says that a service's path must not contain secrets. If it were masked, decK would
   // find a difference in most rows.
   plainFields: ['host', 'path', 'ca_certificates'],
@@ -101,7 +101,7 @@ const urlParts = new RegExp(
 
 /**
  * `url` is shorthand for protocol, host, port and path together. In a PATCH it overrides them, since clients
- * send back the fields that they have read. Elsewhere, it never drops a `path` or TLS in the input.
+ * send back the fields that they have read. Elsewhere, it never drops a narrower `path` or TLS.
  */
 function splitUrl({ url, ...input }: JsonObject, isPatch: boolean): JsonObject {
   if (url === undefined || url === null) return input
@@ -109,16 +109,20 @@ function splitUrl({ url, ...input }: JsonObject, isPatch: boolean): JsonObject {
   return { ...input, ...fieldsOf(url, isPatch ? {} : input) }
 }
 
+const tlsProtocols = new Map(Object.entries({ http: 'https', grpc: 'grpcs', tcp: 'tls' }))
+
 function fieldsOf(url: string, given: JsonObject): JsonObject {
   const { scheme, host, port, path } = urlParts.exec(url)?.groups ?? {}
-  const isTls = given.protocol === 'https' && (scheme ?? 'http') === 'http'
-  const protocol = isTls ? 'https' : (scheme ?? (Number(port) === 443 ? 'https' : 'http'))
+  const plain = scheme ?? (Number(port) === 443 ? 'https' : 'http')
+  const wantsTls = /^(?:https|wss|grpcs|tls)$/.test(String(given.protocol))
+  const protocol = (wantsTls && tlsProtocols.get(plain)) || plain
+  const isNarrower = typeof given.path === 'string' && given.path.startsWith(path ?? '')
   const defaultPort = protocol === 'https' ? 443 : 80
   return {
     protocol,
     host: host || null,
     port: port === undefined ? defaultPort : Number(port),
-    path: ((path === '' || path === '/') && given.path) || path || null,
+    path: (isNarrower ? given.path : path) || null,
   }
 }
 
@@ -131,6 +135,10 @@ function describeLoss(url: string, given: JsonObject): string | undefined {
   const fields = fieldsOf(url, { path: given.path ?? null })
   // Files for Kong often have `protocol: ws` beside an HTTP URL, which is how WebSockets are reached.
   const asked: JsonObject = { ...given, protocol: String(given.protocol ?? '').replace(/^ws/, 'http') }
-  const name = Object.keys(fields).find((name) => asked[name] && String(asked[name]) !== String(fields[name]))
+  const textOf = (name: string, value: Json | undefined) =>
+    name === 'host' ? String(value).toLowerCase() : String(value)
+  const name = Object.keys(fields).find(
+    (name) => asked[name] && textOf(name, asked[name]) !== textOf(name, fields[name]),
+  )
   return name && `it contradicts the field ${name}: remove one of them`
 }

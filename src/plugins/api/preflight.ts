@@ -2,7 +2,7 @@
 //
 // Invariant: a request that has skipped a check leaves the gateway only as `OPTIONS`, and only to a receiver
 // that can see that method. Any other starts over, and then skips nothing.
-import { parseQuery } from '../../base/http/query.ts'
+import { decodeLoosely, parseQuery } from '../../base/http/query.ts'
 import type { InternalRequest } from './internal-request.ts'
 import type { Attempt } from './node-tools.ts'
 import { Refusal } from './plugin.ts'
@@ -54,7 +54,9 @@ export function confirmPreflight(
 const methodOverrides = ['x-http-method-override', 'x-http-method', 'x-method-override']
 
 /** PHP reads a few other spellings as `_method`. */
-const methodParameter = /^ *[_.]method(?:[[\0]|$)/
+function isMethodParameter(name: string): boolean {
+  return /^ *[_.]method(?:[[\0]|$)/.test(decodeLoosely(name))
+}
 
 /**
  * Returns the methods that a service could use in place of the request's own. Spellings of the headers with
@@ -66,13 +68,15 @@ export function overridingMethods(request: InternalRequest): string[] {
   const parameters = query && /method|%/.test(query) ? Object.entries(parseQuery(query)) : []
   return [
     ...methodOverrides.flatMap((name) => headers.all(name)),
-    ...parameters.flatMap(([name, values]) => (methodParameter.test(name) ? values : [])),
-  ].map((method) => String(method).trim().toUpperCase())
+    ...parameters.flatMap(([name, values]) => (isMethodParameter(name) ? values : [])),
+  ]
+    .map((method) => String(method).trim().toUpperCase())
+    .filter(Boolean)
 }
 
 /** WordPress obeys `_method` even in a preflight. */
 export function hasMethodParameter(query: string | undefined): boolean {
-  return Object.keys(parseQuery(query)).some((name) => methodParameter.test(name))
+  return Object.keys(parseQuery(query)).some(isMethodParameter)
 }
 
 function isPlainOptions(request: InternalRequest): boolean {

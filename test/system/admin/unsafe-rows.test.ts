@@ -79,6 +79,17 @@ describe('an unsafe plugin configuration', () => {
     await expectSafeAndReported(node)
   })
 
+  it("keeps the TLS that a startup file asks for beside a service's url", async () => {
+    const services = [
+      { name: 'a', url: 'http://a.test', protocol: 'wss' },
+      { name: 'b', url: 'grpc://b.test:9000', protocol: 'grpcs' },
+      { name: 'c', url: 'https://c.test', protocol: 'http' },
+    ]
+    const node = await group.start({ apply_text: JSON.stringify({ _format_version: '3.0', services }) })
+    const stored = await Promise.all(services.map(({ name }) => node.askGateway('GET', `/services/${name}`)))
+    expect(stored.map(({ body }) => body.protocol)).deep.equal(['https', 'grpcs', 'https'])
+  })
+
   it('is rejected by apply and named by validate, which also names the stricter checks', async () => {
     await using resources = new AsyncDisposableStack()
     const node = await group.start()

@@ -89,15 +89,18 @@ describe('access checks with only their required fields', () => {
 
   it('a preflight that skips a check reaches the service without a method in its query', async () => {
     await protect('plain-preflight', 'key-auth', { run_on_preflight: false })
-    const response = await cluster.two.call('/plain-preflight?a=1&_method=DELETE&%2Emethod=PUT', {
-      method: 'OPTIONS',
-    })
+    const response = await cluster.two.call(
+      '/plain-preflight?a=1&_method=DELETE&%2Emethod=PUT&_method%00%ff=PUT',
+      {
+        method: 'OPTIONS',
+      },
+    )
     expect([response.status, response.body.url]).deep.equal([200, '/?a=1'])
   })
 
   it("a service's url discards nothing that is written beside it", async () => {
     const url = 'http://127.0.0.1:7000'
-    for (const given of [url, `${url}/`])
+    for (const given of [url, `${url}/`, `${url}/pub`])
       expect((await tryWrite('/services', { url: given, path: '/public' })).body.path).equal('/public')
     const agreeing = { url: `${url}/a`, protocol: 'ws', host: '127.0.0.1', port: 7000, path: '/a' }
     const { body: created } = await tryWrite('/services', agreeing)

@@ -22,3 +22,18 @@ export function bearerTokens({ headers }: PluginRequest, name = 'Authorization',
 
 /** White space in field values (RFC 9110, 5.5), and the no-break space of Latin-1. */
 const whitespace = [' ', '\t', '\xa0']
+
+/**
+ * True if a service could take other claims than those of `token` from a header: with another scheme, without
+ * one, or with more text behind them.
+ */
+export function hasOtherToken({ headers }: PluginRequest, name: string, token: string): boolean {
+  return headers.all(name).some((value) => {
+    const [, claims, signature] = (value.endsWith(token) ? value.slice(0, -token.length) : value).split(
+      '.',
+      3,
+    )
+    if (claims === undefined) return false
+    return signature !== undefined || /^\s*\{/.test(Buffer.from(claims, 'base64url').toString())
+  })
+}

@@ -7,11 +7,17 @@ import { mismatch, type ParsedSignature } from './signature.ts'
 
 export type BodyCheck = Denial | undefined | Promise<Denial | undefined>
 
-/** RFC 3230 and RFC 9530. */
-const digestHeaders = ['digest', 'content-digest']
+/** RFC 3230, RFC 9530 and RFC 1864. */
+const digestHeaders = ['digest', 'content-digest', 'repr-digest', 'content-md5']
 
-/** The strongest comes first. */
-const algorithms = { 'sha-512': 'sha512', 'sha-256': 'sha256', sha: 'sha1', md5: 'md5' }
+/** By the length of a digest, since clients spell the names in many ways. The strongest comes first. */
+const algorithms = new Map([
+  [64, 'sha512'],
+  [48, 'sha384'],
+  [32, 'sha256'],
+  [20, 'sha1'],
+  [16, 'md5'],
+])
 
 const unsigned = new Denial(mismatch, {
   reason: "validate_request_body is set, so the client must add digest to its signature's headers",
@@ -28,17 +34,20 @@ export function checkBody(
     .filter((name) => headers.some((signed) => signed.toLowerCase() === name))
     .flatMap((name) => request.incoming.headers.all(name))
   if (fields.length === 0 && !isRequired) return undefined
-  return request.readBody().then((body) => {
+  return request.readIncomingBody().then((body) => {
     if (fields.length === 0) return body.length === 0 ? undefined : unsigned
     return isDigestOf(body, fields.join()) ? undefined : different
   })
 }
 
-/** @param list  such as `SHA-256=<base64>` or `sha-256=:<base64>:, sha-512=:<base64>:` */
+/** @param list  such as `SHA-256=<base64>`, `sha-256=:<base64>:, sha-512=:<base64>:` or `<hex>` */
 function isDigestOf(body: Buffer, list: string): boolean {
-  for (const [name, algorithm] of Object.entries(algorithms)) {
-    const digest = new RegExp(`(?:^|,)\\s*${name}=:?([^:,\\s]+)`, 'i').exec(list)?.[1]
-    if (digest) return Buffer.from(digest, 'base64').equals(hash(algorithm, body, 'buffer'))
+  const digests = (list.match(/[\w+/-]{22,}/g) ?? []).map((text) =>
+    Buffer.from(text, /^[\da-f]+$/i.test(text) ? 'hex' : 'base64'),
+  )
+  for (const [length, algorithm] of algorithms) {
+    const digest = digests.find((one) => one.length === length)
+    if (digest) return digest.equals(hash(algorithm, body, 'buffer'))
   }
   return false
 }

@@ -2,8 +2,11 @@
 // may reach them in one of the configured locations.
 
 import { cookieInAnyCase, cookiePairs } from '../../../base/http/cookie.ts'
+import { decodeLoosely, parseQuery } from '../../../base/http/query.ts'
+import type { Json } from '../../../base/json.ts'
 import type { PluginHeaders, PluginRequest } from '../../api/request.ts'
-import { afterOtherText, bearerTokens } from '../../kit/auth/bearer.ts'
+import { afterOtherText, bearerTokens, hasOtherToken } from '../../kit/auth/bearer.ts'
+import { foldParameter } from '../../kit/folded-name.ts'
 import { spellingsOf } from '../../kit/header-spelling.ts'
 import { queryValues } from '../../kit/query.ts'
 
@@ -25,16 +28,22 @@ export function findToken(
     ...headerNames.flatMap((name) => bearerTokens(request, name, afterOtherText)),
   ])
   if (token === undefined) return undefined
-  const hasOther = (value: string) => hasClaims(value.endsWith(token) ? value.slice(0, -token.length) : value)
-  return others.length > 0 || headerNames.some((name) => request.headers.all(name).some(hasOther))
-    ? null
-    : token
+  const isAmbiguous =
+    others.length > 0 ||
+    headerNames.some((name) => hasOtherToken(request, name, token)) ||
+    hasOtherSpelling(request.query, uri_param_names ?? [], token)
+  return isAmbiguous ? null : token
 }
 
-/** A service may take the claims from a header with another scheme, without one, or with more text behind. */
-function hasClaims(value: string): boolean {
-  const [, ...parts] = value.split('.')
-  return parts.some((part) => /^\s*\{\s*"/.test(Buffer.from(part, 'base64url').toString()))
+/** True if another token is under a spelling that a service could read as one of the names, such as `JWT`. */
+function hasOtherSpelling(query: string | undefined, names: readonly string[], token: string): boolean {
+  if (!query || !/\.|%2e/i.test(query)) return false
+  const isOther = (value: Json) => typeof value === 'string' && value !== token && /\.|%2e/i.test(value)
+  return Object.entries(parseQuery(query)).some(
+    ([spelling, values]) =>
+      [values].flat().some(isOther) &&
+      names.some((name) => foldParameter(decodeLoosely(spelling)).startsWith(foldParameter(name))),
+  )
 }
 
 /**

@@ -48,6 +48,8 @@ type RevocationResult = Cached<boolean>
 /** An entry takes a few hundred bytes. */
 const statusesMax = 10_000
 const listsMax = 20
+/** The issuer signs what it sends, so any server may deliver it. */
+const redirectsMax = 3
 /** About three million entries. */
 const bodyBytesMax = 128 * 2 ** 20
 /** A list is copied when its chunks are joined, to verify its signature, and into its serial numbers. */
@@ -166,7 +168,12 @@ export class Revocations {
   }
 
   /** @throws {IssuerUnavailable}, {Refusal}, or another error if the response is unusable */
-  async #fetch(url: string, config: RevocationConfig, call: Partial<HttpCall> = {}): Promise<Buffer> {
+  async #fetch(
+    url: string,
+    config: RevocationConfig,
+    call: Partial<HttpCall> = {},
+    redirects = 0,
+  ): Promise<Buffer> {
     if (!isHttp(url)) throw new Error('only HTTP and HTTPS are supported')
     const limits = { timeoutMs: config.http_timeout, skipsVerification: !config.ssl_verify }
     let hasResponded = false
@@ -174,7 +181,7 @@ export class Revocations {
       hasResponded = true
       checkMemory(this.#host.memory, copiesToRead * bytes)
     }
-    const { status, body } = await this.#http
+    const { status, headers, body } = await this.#http
       .send({ url: new URL(url), ...limits, ...call, isRepeatable: true }, onBodyBytes)
       .catch((cause) => {
         const isUntrusted = /CERT|SIGNATURE/.test(codeOf(cause) ?? '')
@@ -182,6 +189,9 @@ export class Revocations {
         throw new IssuerUnavailable(describeError(cause))
       })
     if (status >= 500 || status === 408 || status === 429) throw new IssuerUnavailable(`status ${status}`)
+    const location = status >= 300 && status < 400 ? headers.location?.[0] : undefined
+    if (location && redirects < redirectsMax)
+      return this.#fetch(new URL(location, url).href, config, call, redirects + 1)
     if (status !== 200) throw new Error(`status ${status}`)
     return body
   }

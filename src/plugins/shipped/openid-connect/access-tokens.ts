@@ -141,7 +141,8 @@ export class AccessTokens {
     if (claims.active !== true) return 'the issuer reports it as inactive'
     if (claims.iss !== undefined && !isAllowedIssuer(settings, metadata, claims.iss))
       return 'it is from a different issuer'
-    return validateIntrospected(claims) ?? { claims, accessToken }
+    // The issuer's name is optional (RFC 7662, 2.2), but a configuration can require it.
+    return validateIntrospected(claims) ?? { claims: { iss: metadata.issuer, ...claims }, accessToken }
   }
 
   async #requestIntrospection(token: string, settings: Settings, signal: AbortSignal): Promise<JsonObject> {

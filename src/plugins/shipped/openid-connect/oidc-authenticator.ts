@@ -9,6 +9,7 @@ import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { Authenticator, Denial } from '../../kit/auth/authenticator.ts'
+import { hasOtherToken } from '../../kit/auth/bearer.ts'
 import { removeSpoofedHeaders, sessionClaims } from '../../kit/auth/claim-headers.ts'
 import { noteHidden } from '../../kit/auth/hidden-credentials.ts'
 import { clientUrl } from '../../kit/client-url.ts'
@@ -206,7 +207,12 @@ export class OidcAuthenticator {
     return andThen(tokensOf(request, settings), ([token, other]): Outcome => {
       if (token === undefined) return this.#withoutToken(access)
       // The service might read another token than the verified one.
-      if (other !== undefined) return this.#rejectToken(access, 'the request has two different tokens')
+      if (
+        other !== undefined ||
+        (settings.bearer_token_param_type.includes('header') &&
+          hasOtherToken(request, 'Authorization', token))
+      )
+        return this.#rejectToken(access, 'the request has two different tokens')
       if (tools.explain) {
         const reason = this.#tokens.precheck(token, settings)
         if (reason) return this.#rejectToken(access, reason)

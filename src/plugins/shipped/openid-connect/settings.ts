@@ -58,6 +58,8 @@ export function settingsOf(config: OpenidConfig): Settings {
   }
 }
 
+const sourceClaims = [...clientClaims, 'iss']
+
 /**
  * True if a `_required` field decides which applications' tokens are accepted. Requiring `iss` accepts them
  * all.
@@ -66,7 +68,7 @@ export function requiresAudience(config: OpenidConfig): boolean {
   return requirements.some(
     (kind) =>
       config[`${kind}_required`]?.length &&
-      ['aud', 'iss', ...clientClaims].includes(config[`${kind}_claim`].join('.')),
+      ['aud', ...sourceClaims].includes(config[`${kind}_claim`].join('.')),
   )
 }
 
@@ -77,7 +79,7 @@ export function requiresAudience(config: OpenidConfig): boolean {
 export function audienceCheck(names: readonly string[], field: string): Settings['validateAudience'] {
   const reason = `it was issued for another application; to accept it, add its audience to ${field}`
   return (claims) =>
-    hasAudience(claims, names) || clientClaims.some((claim) => names.includes(claims[claim] as string))
+    hasAudience(claims, names) || sourceClaims.some((claim) => names.includes(claims[claim] as string))
       ? undefined
       : reason
 }

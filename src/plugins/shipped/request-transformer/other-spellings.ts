@@ -1,6 +1,6 @@
 // Applies `remove` and `replace` to the names that a service could read as theirs, such as `Admin` or
 // `admin[]` for `admin`.
-import { unescape as unescapeLoosely } from 'node:querystring'
+import { decodeLoosely } from '../../../base/http/query.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { type Edits, edit } from '../../kit/editing/edits.ts'
 import { JsonMembers } from '../../kit/editing/json-members.ts'
@@ -43,7 +43,7 @@ const spellingsOf = memoize(({ remove, rename, replace, add, append }: Edits) =>
     inForm(spelling: string): string | undefined {
       // A name with an invalid escape arrives undecoded, but PHP decodes the rest of it.
       const start = spelling.replace(/^[\s+[\]]+/, '').slice(0, foldedLengthMax)
-      const folded = foldParameter(unescapeLoosely(start))
+      const folded = foldParameter(decodeLoosely(start))
       return names[prefixes.findIndex((prefix) => folded.startsWith(prefix))]
     },
   }

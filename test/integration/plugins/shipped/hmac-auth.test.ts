@@ -112,12 +112,14 @@ describe('hmac-auth for a route', () => {
     authorization: sign('sha256', `date ${name}`, `date: ${date}\n${name}: ${value}`),
   })
 
-  it('compares the body with a signed digest, in the forms of RFC 3230 and RFC 9530', async () => {
+  it('compares the body with a signed digest, in the forms that clients use', async () => {
     await setup.add('hmac-auth')
     const [sha256, sha512] = [digestOf('sha256', 'one'), digestOf('sha512', 'one')]
     for (const signed of [
       signedWith('digest', `SHA-256=${sha256}`),
       signedWith('Digest', `unixsum=30637, sha-512=${sha512}`),
+      signedWith('content-md5', digestOf('md5', 'one')),
+      signedWith('digest', `SHA256=${Buffer.from(sha256, 'base64').toString('hex')}`),
       signedWith('content-digest', `sha-256=:${sha256}:, sha-512=:${sha512}:`),
     ]) {
       expect(await outcome(signed, '/', 'one')).equal('bob')

@@ -134,6 +134,21 @@ describe('bearer tokens of an OpenID issuer', () => {
         expect(await statusOf(claims), JSON.stringify(claims)).equal(401)
     })
 
+  it('pass an introspection without issuer, client or audience only if the whole issuer is accepted', async () => {
+    await start('openid-connect', { auth_methods: ['introspection'] })
+    issuer.opaque = { bare: { active: true, token_type: 'Bearer', sub: 'ann' } }
+    expect((await send('bare')).status).equal(401)
+    const client = { issuer: issuer.url, client_id: 'gateway', client_secret: 'secret' }
+    await plugin.configure({ ...client, audience_claim: ['iss'], audience_required: [issuer.url] })
+    expect((await send('bare')).status).equal(200)
+  })
+
+  it('are rejected beside a forged one that a service could read', async () => {
+    await start('oidc', { bearer_only: 'yes', use_jwks: 'yes' })
+    const lines = ['Authorization', 'Bearer a.b.c x', 'Authorization', `Bearer ${issuer.sign()}`]
+    expect((await plugin.send('/', lines)).status).equal(401)
+  })
+
   it("are not the client's own refreshed ID tokens, which have no nonce", async () => {
     await start('openid-connect', { auth_methods: ['bearer'] })
     expect((await send(issuer.sign({ auth_time: 1000 }))).status).equal(401)

@@ -124,6 +124,19 @@ describe('request-transformer with a rule that hides a field', () => {
     expect([await post([], 'text'), received.type]).deep.equal(['text', undefined])
   })
 
+  it('rejects the field in the other multipart types that Rack reads as forms', async () => {
+    const send = (head: string) =>
+      post(typed('multipart/related; boundary=b'), `--b\r\n${head}\r\n\r\n1\r\n--b--\r\n`)
+    for (const head of ['Content-Disposition: form-data; name="ad\\min[]"', 'Content-ID: tenant'])
+      expect(await send(head), head).equal(400)
+    for (const head of ['Content-ID: <admin>', 'Content-Disposition: attachment; filename="admin"'])
+      expect(await send(head), head).include(head)
+  })
+
+  it('rejects a form with more fields than servers accept', async () => {
+    expect(await post(form, '&'.repeat(10_001))).equal(413)
+  })
+
   it('forwards a body that is plainly not an object or a form', async () => {
     for (const body of ['', 'plain {text}', '[{"admin":true}]', '"admin"', '-1'])
       expect(await post(json, body)).equal(body)

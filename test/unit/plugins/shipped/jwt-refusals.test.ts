@@ -72,10 +72,21 @@ describe('the access phase of jwt', () => {
     const forged = signedToken(' {"iss":"bobs","admin":true}', 'guess')
     const outcomeBeside = (value: string) =>
       plugin.outcomeOf(requestWith(['Authorization', value], { query: `jwt=${good}` }))
-    for (const value of [forged, `Token ${forged}`, `Bearer ${forged} x`])
+    for (const value of [
+      forged,
+      `Token ${forged}`,
+      `Bearer ${forged.replace('.', '.=')} x`,
+      forged.replace(/\.[^.]*$/, ''),
+    ])
       expect(await outcomeBeside(value), value).equal('401 Multiple tokens provided')
-    for (const value of ['Basic dTpw', 'OAuth ya29.a0Ab.c', `Token ${good}`])
+    for (const value of ['Basic dTpw', 'OAuth ya29.a0Ab', `Token ${good}`])
       expect(await outcomeBeside(value), value).equal('bob')
+    for (const name of ['JWT', 'jwt[]', '+jwt', 'jwt%00%ff', 'jwts']) {
+      const request = requestWith(['Authorization', `Bearer ${good}`], { query: `${name}=${forged}` })
+      expect(await plugin.outcomeOf(request), name).equal(
+        name === 'jwts' ? 'bob' : '401 Multiple tokens provided',
+      )
+    }
     await plugin.configure({ cookie_names: ['jwt'] })
     const request = requestWith([
       'Cookie',

@@ -109,7 +109,7 @@ describe("mtls-auth with an issuer's response", () => {
       outdated: buildCrl(root, { nextMs: builtAtMs }),
       'signed with SHA-1': buildCrl(root, { algorithm: 'ecdsa-sha1' }),
       'a web page': Buffer.from('<html>'),
-      moved: (response: ServerResponse) => response.writeHead(301, { location: '/other' }).end(),
+      'moved in a loop': (response: ServerResponse) => response.writeHead(301, { location: '/other' }).end(),
       missing: (response: ServerResponse) => response.writeHead(404).end(),
       'broken off': (response: ServerResponse) => response.write('0', () => response.destroy()),
     }
@@ -118,6 +118,17 @@ describe("mtls-auth with an issuer's response", () => {
     const request = requestOf(alice)
     await plugin.outcomeOf(request)
     expect(request.denial?.message).include('revocation_check_mode')
+  })
+
+  it('follows a redirect to the list', async () => {
+    const reply = (response: ServerResponse) =>
+      response.req.url === '/other'
+        ? response.end(buildCrl(root, { revoked: [alice] }))
+        : response.writeHead(307, { location: '/other' }).end()
+    expect([await outcomeWith(reply, alice), await outcomeWith(reply, issue(root))]).deep.equal([
+      revoked,
+      'alice',
+    ])
   })
 
   it('returns 503 if the only list is in a directory', async () => {
