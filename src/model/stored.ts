@@ -89,6 +89,11 @@ export function fromStored(entity: Entity, stored: Row, nowMs: number): Row {
   return row
 }
 
+/** An expired row is deleted some time later, or stays stored if a file has declared it. */
+export function hasExpired({ expires_at }: Row, nowMs: number): boolean {
+  return Boolean(expires_at) && Number(expires_at) <= nowMs
+}
+
 function tableNameOf(entity: string): string {
   return `gateway_${entity}`
 }

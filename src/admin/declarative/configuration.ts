@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { tmpdir } from 'node:os'
 import type { Actor } from '../../base/actor.ts'
 import { codeOf } from '../../base/errors.ts'
-import { isObject, type Json, type JsonObject } from '../../base/json.ts'
+import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import type { Position } from '../../base/stamp.ts'
 import { isStorable } from '../../base/text.ts'
@@ -39,10 +39,10 @@ import { type ExportOptions, exportGateway, type WriteText } from './export/expo
 import { describeOpenings } from './guards/route-openings.ts'
 import { type Masking, reportChange } from './planning/change-report.ts'
 import { declaredEntities } from './planning/declared-entities.ts'
+import { describeExpiries } from './planning/expiry-warnings.ts'
 import { selectRowsForFiles } from './planning/file-relevant-rows.ts'
 import { describeIssuedLosses } from './planning/issued-losses.ts'
 import { describeLoosenedBudgets } from './planning/loosened-budgets.ts'
-import { describeLostExpiries } from './planning/lost-expiries.ts'
 import { maskEntries } from './planning/masked-files.ts'
 import type { StoredRows } from './planning/matching.ts'
 import { describeOmissions } from './planning/omissions.ts'
@@ -143,11 +143,13 @@ interface FilePlan extends Plan, Pick<ConfigurationReport, 'routes'> {
   readonly otherRows: OtherRows
   readonly stored: StoredRows
   readonly masking?: Masking
+  /** The ids of the credentials that stay stored after they expire. */
+  readonly declared: readonly string[]
 }
 
 type ReportedPlan = Pick<
   FilePlan,
-  'changes' | 'kept' | 'nameOf' | 'position' | 'warnings' | 'routes' | 'masking'
+  'changes' | 'kept' | 'nameOf' | 'position' | 'warnings' | 'routes' | 'masking' | 'declared'
 >
 
 interface CommitOptions extends Pick<ConfigurationRequest, 'message' | 'planned_at'> {
@@ -298,7 +300,12 @@ export class GatewayConfiguration {
     if (Array.isArray(plan)) return { report: undoRejectionReport(plan) }
     const { undoes, openings } = plan
     const warnings = [...plan.warnings, ...(await this.#findUnmetRequirements(plan.changes))]
-    const planResult = { ...plan, warnings, masking: { showsCustomStrings: request.show_secrets === true } }
+    const masking = { showsCustomStrings: request.show_secrets === true }
+    // A file may have declared a credential that the undo restores.
+    const declared = expirableIds(
+      plan.changes.flatMap(({ before, after }) => (after && !before ? [after] : [])),
+    )
+    const planResult = { ...plan, warnings, masking, declared }
     if (actor === undefined) return { report: { ...(await this.#preview(planResult)), undoes, openings } }
     if (openings.length > 0 && !request.allow_opening)
       return { report: { ...rejectionReport([opensAccessError(openings)]), undoes, openings } }
@@ -317,9 +324,6 @@ export class GatewayConfiguration {
     const changes = writes.map(({ kind, before, after }): RowChange => {
       return { entity: this.#tableOf(kind), before, after }
     })
-    const writeAll = async (rows: StoreTransaction) => {
-      if (changes.length > 0) await rows.writeAll(changes, since)
-    }
     // The report is built first: after the commit the nodes need the CPU, and other writes wait for the
     // nodes.
     const planned = this.#report(planResult)
@@ -332,7 +336,7 @@ export class GatewayConfiguration {
       }
       const written = await this.#options.store.write(
         actor,
-        (rows) => work(rows, () => writeAll(rows)),
+        (rows) => work(rows, () => rows.writeAll(changes, since, planResult.declared)),
         options,
       )
       const outcome = changes.length > 0 ? 'saved' : 'unchanged'
@@ -458,7 +462,7 @@ export class GatewayConfiguration {
       ...(await checks.find(model)),
       ...(tags.length > 0 ? describeOutsideRoutes(plan, checks.rows, model) : []),
       ...describeOpenings(plan, stored, model, first?.name),
-      ...describeLostExpiries(plan.changes, clock.now()),
+      ...describeExpiries(plan, clock.now()),
       ...describeLoosenedBudgets(plan.changes),
     ]
     const reportedWarnings = [...unmet, ...warnings.map((issue) => errorOf(issue.toJSON()))]
@@ -475,6 +479,9 @@ export class GatewayConfiguration {
       position,
       otherRows,
       stored,
+      declared: expirableIds(
+        plan.kinds.flatMap(plan.rowsOf).flatMap(({ entry, row }) => (entry ? [row] : [])),
+      ),
       warnings: reportedWarnings,
       ...(request.list_routes && { routes: touchedRoutes(plan) }),
     }
@@ -564,6 +571,11 @@ export class GatewayConfiguration {
     const conflict = { message, ...(entry && { entry }), ...(field && others.length === 0 && { field }) }
     return errorOf({ ...conflictError(conflict, '').toJSON(), code, hint })
   }
+}
+
+/** Includes the rows without an expiry, since the Admin API can give them one. */
+function expirableIds(rows: readonly Row[]): string[] {
+  return rows.filter((row) => 'expires_at' in row).map(({ id }) => id as string)
 }
 
 function isStorableValue(value: Json): boolean {

@@ -121,10 +121,17 @@ export class RouteOpens extends FileWarning {
   }
 }
 
-/** A plan removes the `ttl` from a credential. */
-export class ExpiryRemoved extends FileWarning {
+/** A plan gives a credential an expiry in the past. */
+export class ExpiryPassed extends FileWarning {
+  constructor(message: string, place: IssueLocation) {
+    super('expiry-passed', message, place, 'if this is not intended, set a later expires_at')
+  }
+}
+
+/** A credential would live longer if its file were applied to a new database. */
+export class ExpiryNotInFile extends FileWarning {
   constructor(message: string, place: IssueLocation, hint: string) {
-    super('ttl-removed', message, place, hint)
+    super('expiry-not-in-file', message, place, hint)
   }
 }
 

@@ -2,7 +2,7 @@
 // by hand. Plans and exports with tags skip them, although they affect the requests of the tagged entity.
 import type { Row } from '../../base/json.ts'
 import type { Entity } from '../../model/schema.ts'
-import { configuredKinds, hasAllTags, isIssuedRow } from '../../model/stored.ts'
+import { configuredKinds, hasAllTags, hasExpired, isIssuedRow } from '../../model/stored.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
 import { parentFieldsOf } from './entry.ts'
 import type { RowLabels } from './planning/row-labels.ts'
@@ -76,8 +76,7 @@ export class UntaggedChildren {
 
   #isSkipped(entity: Entity, row: Row): boolean {
     const { tags, nowMs } = this.#options
-    const isExpired = row.expires_at != null && Number(row.expires_at) <= nowMs
     const isIncluded = this.#use === 'export' && entity.links && !row.tags
-    return !hasAllTags(row, tags) && !isIssuedRow(entity, row) && !isExpired && !isIncluded
+    return !hasAllTags(row, tags) && !isIssuedRow(entity, row) && !hasExpired(row, nowMs) && !isIncluded
   }
 }

@@ -3,6 +3,7 @@
 import type { Json, Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { ConsumerRow, PluginRow, Unchecked } from '../../model/entity-rows.ts'
+import { hasExpired } from '../../model/stored.ts'
 import {
   aclGroupsListed,
   groupDependenciesOf,
@@ -110,7 +111,7 @@ export class CallerOpenings {
   /** Without its credential, a caller is either rejected or admitted as the `anonymous` consumer. */
   effectOfCredential(change: Change): string | undefined {
     const { before, after } = change
-    if (after && !this.#hasExpired(after)) return describeValidity(change)
+    if (after && !hasExpired(after, this.#options.nowMs)) return describeValidity(change)
     const [fallbackConsumer] = this.#fallbackConsumers
     if (!before || !fallbackConsumer || !this.#canGainAccess(before.consumer, this.#hasPrivilegedFallback))
       return undefined
@@ -187,10 +188,6 @@ export class CallerOpenings {
     return lowercaseStringsIn([id ?? null, username ?? null])
       .map((text) => this.#pluginNameByConfigString.get(text))
       .find(Boolean)
-  }
-
-  #hasExpired({ expires_at }: Row): boolean {
-    return Boolean(expires_at) && Number(expires_at) <= this.#options.nowMs
   }
 }
 

@@ -5,7 +5,7 @@ import { invalidPrimaryKey, invalidUniqueField } from '../../model/errors.ts'
 import type { ModelContext } from '../../model/model.ts'
 import type { References } from '../../model/references.ts'
 import type { Entity, Field } from '../../model/schema.ts'
-import { fromStored, gatewayTables, tableOf } from '../../model/stored.ts'
+import { fromStored, gatewayTables, hasExpired, tableOf } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
 import { rejectWith } from './rejections.ts'
@@ -123,9 +123,8 @@ export class EntityReader implements References {
     return tableOf(entity)
   }
 
-  /** Rows are deleted some time after they expire. */
-  protected isExpired({ expires_at = null }: Row): boolean {
-    return expires_at !== null && Number(expires_at) <= this.context.clock.now()
+  protected isExpired(row: Row): boolean {
+    return hasExpired(row, this.context.clock.now())
   }
 
   async idOf(entity: string, field: string, value: string): Promise<string | undefined> {

@@ -1,10 +1,12 @@
-// Deletes expired rows. All nodes do this, and skip rows that another one is deleting.
+// Deletes expired rows, except those that a file has declared. All nodes do this, and skip rows that another
+// one is deleting.
 import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { every, type Loop } from '../../base/loop.ts'
 import type { Random } from '../../base/random.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
+import { isDeclared } from '../../datastore/rows/declared-rows.ts'
 import { isExpired } from '../../datastore/rows/expiry.ts'
 import type { Table } from '../../model/tables/define.ts'
 
@@ -57,9 +59,11 @@ export class Sweeper {
   /** Returns the number of deleted rows. */
   async #remove(entity: Table, batchSize: number): Promise<number> {
     const table = sql.table(entity.name)
+    const isKept = entity.logged === false ? sql`false` : isDeclared('entity')
     const query = sql`
       delete from ${table} where ctid = any (array(
-        select ctid from ${table} where ${isExpired(entity)} limit ${batchSize} for update skip locked
+        select ctid from ${table} entity where ${isExpired(entity)} and not ${isKept}
+        limit ${batchSize} for update skip locked
       ))`
     const { database } = this.#deps
     if (entity.logged === false) return Number((await query.execute(database.primary)).numAffectedRows)

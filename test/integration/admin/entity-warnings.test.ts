@@ -227,18 +227,6 @@ describe('entity warnings', () => {
       expect([status, headers.get('x-troop-warning')]).to.deep.equal([201, null])
     })
 
-  it('report that a plan removes a ttl, and how to keep it @slow', async () => {
-    const withKey = (fields = {}) => [consumer({ keyauth_credentials: [{ key: 'old-key', ...fields }] })]
-    await store(withKey())
-    await send('consumers/ann/key-auth/old-key', { ttl: 3600 }, 'PATCH')
-    const [warning] = await change('plan', withKey())
-    expect(warning).to.include({ code: 'ttl-removed', entity: 'keyauth credential of consumer ann' })
-    expect(JSON.stringify(warning)).to.not.include('old-key')
-    const ttl = Number(warning?.hint?.split(' ').at(-1))
-    expect(ttl).to.be.at.least(3600)
-    expect(await change('plan', withKey({ ttl }))).to.deep.equal([])
-  })
-
   describe('about untagged child entities', () => {
     const tags = ['team-a']
     const own = [service(), route(onService), consumer(), upstream]

@@ -59,7 +59,7 @@ A plugin's \`config\` fields are on [its own page](plugins.md#all-plugins).
 - A reference is \`{"id": "…"}\` in the Admin API. In a file, you can use the other entity's name, or nest the entity inside it.
 - An entity's *path key* can replace its id in [Admin API paths](admin-api.md#entities), as in \`/services/orders\`.
 - An entity is deleted when one of its *owners* is. One that *belongs to a consumer* has a required \`consumer\` field, which is an owner.
-- If an entity *accepts \`ttl\`*, set that to a lifetime in seconds when you create or update the entity, to make it expire.
+- If an entity *accepts \`ttl\`*, set that to a lifetime in seconds when you create or update the entity, to make it expire. In a file, set [\`expires_at\`](commands.md#keys-that-expire).
 
 Entities also have these common fields:
 

@@ -16,7 +16,7 @@ const bySubject: Readonly<Record<string, string>> = {
     log-unreadable nothing-judged`,
   'Files that describe a gateway': `file-invalid file-missing file-not-written files-refused not-supported
     not-in-file host-suspicious path-literal not-filled value-doubtful stricter-check outside-tags
-    ttl-removed budget-loosened rows-left-out`,
+    expiry-passed expiry-not-in-file budget-loosened rows-left-out`,
   Postgres: `datastore-error datastore-too-new migration-failed postgres-too-old
     embedded-postgres-failed no-embedded-postgres`,
   'The import from Kong': 'kong-not-found kong-unreadable kong-import-refused gateway-not-empty',

@@ -20,7 +20,6 @@ import { headerOf, type ItemOptions, itemsOf } from './file-items.ts'
 import { yamlOf } from './item-yaml.ts'
 
 export interface ExportOptions extends ItemOptions {
-  readonly nowMs: number
   /** The directory for temporary files. */
   readonly dir: string
 }

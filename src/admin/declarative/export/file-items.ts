@@ -6,7 +6,7 @@ import type { Json, JsonObject, Row } from '../../../base/json.ts'
 import { rejectIfSealed } from '../../../base/sealed-row.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { findPlaceholderSecrets } from '../../../model/secrets/placeholder-secrets.ts'
-import { hasAllTags, isIssuedRow } from '../../../model/stored.ts'
+import { hasAllTags, hasExpired, isIssuedRow } from '../../../model/stored.ts'
 import { foreignFields, parentFieldsOf } from '../entry.ts'
 import { fieldsOf, withoutDefaults } from '../planning/comparison.ts'
 import { deriveId, keepExistingId } from '../planning/entity-ids.ts'
@@ -31,6 +31,7 @@ export interface ItemOptions {
    * and all creation times.
    */
   readonly isBackup?: boolean
+  readonly nowMs: number
 }
 
 /** A member of a list at the top of the file, with the rows that are nested in it. */
@@ -79,8 +80,10 @@ export function itemsOf(
   mentioned: ReadonlySet<unknown>,
   options: ItemOptions,
 ): Item[] {
-  const { entities, tags, format, keepsConsumers, isBackup = false } = options
+  const { entities, tags, format, keepsConsumers, isBackup = false, nowMs } = options
   const isChosen = (entity: Entity, row: Row) => {
+    // decK would create an expired key again, since its files cannot hold a date.
+    if (format === 'deck' && hasExpired(row, nowMs)) return false
     if (tags.length === 0) return isBackup || !isIssuedRow(entity, row)
     // Kong's tools cannot tag a link row (such as a group membership), so use the tags of its consumer.
     const owner = entity.links && !row.tags ? labels.find('consumers', row.consumer) : undefined
@@ -126,7 +129,7 @@ export function itemsOf(
         ...(isBackup || !isNamed || isMentioned ? { id: row.id as string } : proposedId(kind, row, format)),
         ...(kind === 'services' ? withUrl(values, row) : values),
         ...(isBackup && { created_at: row.created_at ?? null }),
-        ...expiryOf(row),
+        ...expiryOf(row, options),
       }
       for (const [name, reference] of explicitReferences) {
         const other = referenceTo(reference, row[name])
@@ -198,10 +201,12 @@ function withUrl(fields: JsonObject, { protocol, host, port, path }: Row): JsonO
   return { ...(name !== null && { name }), url, ...others }
 }
 
-/** Returns the `ttl` of an expiring row together with `created_at`, from which the `ttl` counts. */
-function expiryOf({ expires_at = null, created_at }: Row): JsonObject {
-  if (expires_at === null) return {}
-  return { created_at: created_at as number, ttl: Math.round(Number(expires_at) / 1000 - Number(created_at)) }
+/** decK only accepts a `ttl`, which counts from its sync, so it gets the remaining seconds. */
+function expiryOf({ expires_at }: Row, { format, nowMs }: ItemOptions): JsonObject {
+  if (!expires_at) return {}
+  return format === 'deck'
+    ? { ttl: Math.ceil((Number(expires_at) - nowMs) / 1000) }
+    : { expires_at: new Date(Number(expires_at)).toISOString() }
 }
 
 function bySortKey([a]: readonly [string, Row], [b]: readonly [string, Row]): number {

@@ -17,7 +17,7 @@ import type { Change, Plan } from './plan.ts'
 type Difference = readonly [path: string, old: Json, next: Json]
 
 /** The report of a new row omits these fields: the gateway sets them, or the label already shows them. */
-const impliedFields = ['id', 'created_at', 'updated_at', 'name', 'expires_at']
+const impliedFields = ['id', 'created_at', 'updated_at', 'name']
 
 export interface Masking {
   /** Shows the strings that custom plugins do not declare as secrets. Never set for a read-only token. */
@@ -163,9 +163,14 @@ function differencesOf(
       )
       return [[name, old ?? null, next ?? null]]
     }
+    if (name === 'expires_at' && entity.expires) return [[name, dateOf(before), dateOf(after)]]
     const field = entity.secrets?.includes(name) ? { type: 'string' as const, encrypted: true } : known[name]
     return [...differences(field, name, before?.[name] ?? null, chosen[name] ?? null)]
   })
+}
+
+function dateOf({ expires_at }: Row = {}): string | null {
+  return expires_at ? new Date(Number(expires_at)).toISOString() : null
 }
 
 function* differences(field: Field | undefined, path: string, old: Json, next: Json): Iterable<Difference> {

@@ -79,6 +79,17 @@ export class Matching {
     return this.#matches.get(entry) as Match
   }
 
+  /**
+   * Returns the stored row that has the entry's key. That can differ from the matched row, since an entry
+   * with a new key can take the row, and so the id, of a key that the files no longer have.
+   */
+  sameCredential(entry: Entry): Row | undefined {
+    const { name: kind, fields, secrets } = entry.entity
+    const by = secrets?.find((name) => fields[name]?.unique)
+    const value = by && entry.fields[by]
+    return by && value && value !== mask ? this.#index({ kind, by }).get(value) : this.of(entry).stored
+  }
+
   /** Returns the id under which the entry's row was also looked for. */
   derivedIdOf(entry: Entry): string | undefined {
     return this.#derivedIds.get(entry)
@@ -284,8 +295,8 @@ export class Matching {
     return this.#index(other).get(other.value)?.id as string | undefined
   }
 
-  /** Indexes the stored rows of a kind by the field that a reference to a row outside the files uses. */
-  #index({ kind, by }: ExternalReference): ReadonlyMap<Json | undefined, Row> {
+  /** Indexes the stored rows of a kind by a unique field. */
+  #index({ kind, by }: Pick<ExternalReference, 'kind' | 'by'>): ReadonlyMap<Json | undefined, Row> {
     const name = `${kind} ${by}`
     const known = this.#indexes.get(name)
     if (known) return known

@@ -6,7 +6,7 @@ import { memoize } from '../../../base/memoize.ts'
 import type { Random } from '../../../base/random.ts'
 import { isSealed } from '../../../base/sealed-row.ts'
 import type { Entity, Field, Fields } from '../../../model/schema.ts'
-import { configuredKinds, hasAllTags, isIssuedRow, tableOf } from '../../../model/stored.ts'
+import { configuredKinds, hasAllTags, hasExpired, isIssuedRow, tableOf } from '../../../model/stored.ts'
 import {
   describeExternalReference,
   type Entry,
@@ -16,6 +16,7 @@ import {
   withoutRandomValues,
 } from '../entry.ts'
 import { differingFields, fieldsOf } from './comparison.ts'
+import { expiryOf } from './expiries.ts'
 import { keyOf, Matching, type StoredRows, uniqueKeys } from './matching.ts'
 import { findUnservedPlugins } from './protocols.ts'
 import { RowLabels } from './row-labels.ts'
@@ -204,7 +205,6 @@ class Planner {
     const { entity, fields } = entry
     const { stored, id } = this.#matching.of(entry)
     const now = Math.floor(this.#options.nowMs / 1000)
-    const live = stored && !this.#isExpired(stored) ? stored : undefined
     const row = { ...blankRow(entity) }
     const { random } = this.#options
     const generate = () => random.hex(16)
@@ -217,9 +217,10 @@ class Planner {
     for (const [column, inner] of generatingRecords(fieldsOf(entity, fields)))
       row[column] = withGenerated(inner, row[column] ?? null, stored?.[column] ?? null, generate)
     row.id = id
-    row.created_at = fields.created_at ?? live?.created_at ?? now
+    row.created_at = fields.created_at ?? stored?.created_at ?? now
     if ('updated_at' in row) row.updated_at = stored?.updated_at ?? now
-    if ('expires_at' in row) row.expires_at = expiryOf(Number(row.created_at), fields.ttl, live?.expires_at)
+    if ('expires_at' in row)
+      row.expires_at = expiryOf(entry, this.#matching.sameCredential(entry), this.#options.nowMs)
     row.tags = this.#tagsOf(fields)
     return row
   }
@@ -258,8 +259,6 @@ class Planner {
 
   #isManaged(kind: string, row: Row): boolean {
     const { prune, tags, created } = this.#options.scope
-    // Expired rows are removed automatically, so a plan does not delete them.
-    if (this.#isExpired(row)) return false
     if (created) return this.#createdBefore.has(`${kind} ${row.id}`)
     return tags?.length ? hasAllTags(row, tags) : prune === true && !isIssuedRow(this.#entity(kind), row)
   }
@@ -276,10 +275,6 @@ class Planner {
       ({ entity, source }) => entity.name === 'consumers' && isObject(source.value) && list in source.value,
     )
     return new Set(consumersWithList.map((entry) => this.#matching.of(entry).stored?.id))
-  }
-
-  #isExpired({ expires_at = null }: Row): boolean {
-    return expires_at !== null && Number(expires_at) <= this.#options.nowMs
   }
 
   /**
@@ -333,7 +328,7 @@ class Planner {
     for (const [kind, rows] of this.#final) {
       const references = referencesOf(this.#entity(kind))
       for (const { row, entry } of rows) {
-        if (this.#isExpired(row)) continue
+        if (!entry && hasExpired(row, this.#options.nowMs)) continue
         for (const [field, other] of references) {
           const lost = idsIn(row[field])
             .map((id) => deleted.get(`${other} ${id}`))
@@ -366,18 +361,6 @@ export function referencesOf({ fields }: Entity): readonly (readonly [field: str
 
 export function idsIn(value: Json | undefined): readonly string[] {
   return [value ?? []].flat() as readonly string[]
-}
-
-/**
- * Returns the expiry in milliseconds. A `ttl` counts from the row's creation, so applying a file again does
- * not extend it.
- */
-function expiryOf(createdAt: number, ttl: Json | undefined, stored: Json | undefined): number | null {
-  if (!ttl) return null
-  const expiry = (createdAt + Number(ttl)) * 1000
-  // The Admin API stores expiries to the millisecond, and files have seconds. A smaller difference is not a
-  // change.
-  return stored && Math.abs(Number(stored) - expiry) < 1000 ? Number(stored) : expiry
 }
 
 export const blankRow = memoize((entity: Entity) => blankObject(Object.keys(tableOf(entity).fields)))

@@ -2,12 +2,10 @@
 // defaults, converts types and resolves references.
 import { isObject, type Json, type JsonObject, mapObject } from '../../../base/json.ts'
 import { nearest } from '../../../base/text.ts'
-import { checkRecord } from '../../../model/checks/check.ts'
 import { isUuid } from '../../../model/checks/constraints.ts'
 import { normalizePath } from '../../../model/checks/formats.ts'
 import { withoutEditionDefaults } from '../../../model/edition-defaults.ts'
 import { Fault, RecordFaults } from '../../../model/fault.ts'
-import { integer } from '../../../model/fields.ts'
 import { chooseShape, type GatewayModel } from '../../../model/model.ts'
 import { isPlaceholder } from '../../../model/row.ts'
 import type { Entity, Field, Fields } from '../../../model/schema.ts'
@@ -21,6 +19,7 @@ import {
 } from '../entry.ts'
 import { NotInFile } from '../errors.ts'
 import { locationOf, type Member, membersOf, textOf } from '../yaml/source-locations.ts'
+import { parseExpiry, withoutExpiry } from './expiry-fields.ts'
 import type { Header } from './header.ts'
 import type { Report } from './report.ts'
 import { coerceScalars } from './scalar-types.ts'
@@ -66,10 +65,10 @@ export class EntryValidator {
     const reduced = withoutEditionDefaults(entity, shape, withStrings)
     if (reduced.warnings.length > 0) this.#report.addWarnings(reduced.warnings, source, labelOf(entry))
     const given = adapters[entity.name]?.(reduced.input, shape.fields) ?? reduced.input
-    const { ttl } = given
     const tagged = tags.length === 0 ? given : withTags(given, tags)
-    const rest = ttl === undefined ? tagged : withoutTtl(tagged)
-    const input: JsonObject = entity.expires || ttl === undefined ? rest : { ...rest, ttl }
+    const input = entity.expires ? withoutExpiry(tagged) : tagged
+    const expiry = entity.expires && parseExpiry(given)
+    if (expiry instanceof RecordFaults) return this.#reject(entry, expiry, shape.fields)
     const key = entity.name === 'plugins' ? JSON.stringify(input) : undefined
     const known = key && this.#plugins.get(key)
     if (known) {
@@ -77,13 +76,10 @@ export class EntryValidator {
       return
     }
     const prepared = await this.#model.prepare(entity, { input, keepsUnsafe: this.#keepsUnsafe })
-    const errors =
-      prepared.kind === 'valid'
-        ? (checkTtl(ttl, entity) ?? checkHash(entry.header, entity, prepared.row))
-        : prepared.faults
+    const errors = prepared.kind === 'valid' ? checkHash(entry.header, entity, prepared.row) : prepared.faults
     if (prepared.kind !== 'valid' || errors) return this.#reject(entry, errors as RecordFaults, shape.fields)
     const row = withoutGenerated(shape.fields, prepared.row, input)
-    entry.fields = entity.expires && ttl ? { ...row, ttl } : row
+    entry.fields = expiry ? { ...row, ...expiry } : row
     if (prepared.warnings.length > 0) this.#report.addWarnings(prepared.warnings, source, labelOf(entry))
     else if (key) this.#plugins.set(key, row)
   }
@@ -171,17 +167,6 @@ function withUnknownFieldErrors(errors: RecordFaults, { fields }: Entity, given:
 function withTags(fields: JsonObject, tags: readonly string[]): JsonObject {
   const own = fields.tags ?? []
   return Array.isArray(own) ? { ...fields, tags: [...own, ...tags] } : fields
-}
-
-function withoutTtl({ ttl: _, ...fields }: JsonObject): JsonObject {
-  return fields
-}
-
-/** Validates `ttl` separately, because it is an option of the write and not a field of the entity. */
-function checkTtl(ttl: Json = null, { expires }: Entity): RecordFaults | undefined {
-  return expires
-    ? checkRecord({ fields: { ttl: integer(0, 100_000_000) } }, { ttl }, { isUpdate: false })
-    : undefined
 }
 
 function checkHash({ isHashed }: Header, { hashed }: Entity, row: JsonObject): RecordFaults | undefined {
