@@ -127,8 +127,7 @@ export class Authenticator {
       }
       if (typeof found === 'string') return reject(found)
       if (found instanceof Denial) return reject(found, found.details.claimed)
-      if (hasExpired(found, this.#clock.now()))
-        return reject(unauthorized, { credential: found, isProven: true })
+      if (hasExpired(found, this.#clock.now())) return reject(expired, { credential: found, isProven: true })
       // Users of a directory have no consumer.
       const owner = found.consumer ? tools.catalog.one(consumers, byId, found.consumer as string) : undefined
       return andThen(owner, (consumer) => {
@@ -187,6 +186,10 @@ export function challengeHeader(
 }
 
 export const unauthorized = 'Unauthorized'
+
+const expired = new Denial(unauthorized, {
+  reason: 'the credential has expired; to extend it, set a later expires_at',
+})
 
 /** A credential as it is stored. */
 export interface AcceptedCredential {

@@ -1,10 +1,11 @@
 // Passes the identity of the caller to later plugins and to the upstream.
 
+import { systemClock } from '../../../base/clock.ts'
 import type { Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import type { ConsumerRow, Unchecked } from '../../../model/entity-rows.ts'
-import { gatewayTables } from '../../../model/stored.ts'
+import { gatewayTables, hasExpired } from '../../../model/stored.ts'
 import { consumer as consumerEntity } from '../../../model/tables/consumer.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { andThen, type Refusal } from '../../api/plugin.ts'
@@ -18,20 +19,22 @@ const routeConsumerById = lookupBy(routeConsumers, 'id')
  * Identifies the request by the consumer that owns the credential: a consumer of routes if the row has
  * `credentialFields`, or the consumer of APIs in its `consumer_id`.
  *
- * @param onConsumerDeleted  creates the rejection for a consumer that was deleted between the two lookups
+ * @param reject  creates the rejection if the credential has expired, or if its consumer was deleted
+ *   between the two lookups
  */
 export function identifyOwner(
   request: PluginRequest,
   credential: Row,
   catalog: View,
-  onConsumerDeleted: () => Refusal,
+  reject: () => Refusal,
 ): undefined | Promise<undefined> {
   const isRouteCredential = !('consumer_id' in credential) && typeof credential.consumer === 'string'
+  if (isRouteCredential && hasExpired(credential, systemClock.now())) throw reject()
   const found = isRouteCredential
     ? catalog.one(routeConsumers, routeConsumerById, credential.consumer as string)
     : catalog.one(consumerEntity, consumerById, credential.consumer_id as string)
   return andThen(found, (consumer) => {
-    if (!consumer) throw onConsumerDeleted()
+    if (!consumer) throw reject()
     identifyConsumer(request, consumer)
     if (isRouteCredential) identifyOnRoute(request, credential, credential.id)
     else identifyByCredential(request, credential)

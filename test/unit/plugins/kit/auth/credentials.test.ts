@@ -173,6 +173,20 @@ describe('the identity of a caller', () => {
     expect(findConsumer(catalog.view(), id)).include({ id })
   })
 
+  it("is not taken from a custom plugin's credential that has expired", () => {
+    const catalog = new ScriptedCatalog(new Router())
+    catalog.put('gateway_consumers', { id, username: 'ann' })
+    const identify = (expires_at: number) => () =>
+      identifyOwner(
+        requestWith([]),
+        { id: 'c', consumer: id, expires_at },
+        catalog.view(),
+        () => new Refusal(401, 'no'),
+      )
+    expect(identify(Date.now() + 60_000)).not.to.throw()
+    expect(identify(Date.now() - 1)).to.throw(Refusal)
+  })
+
   it("is that of a credential's owner, among the consumers of the same kind (Kong 3 or Kong 0.8)", () => {
     const catalog = new ScriptedCatalog(new Router())
     catalog.put('gateway_consumers', { id, username: 'of routes', custom_id: '7' })
