@@ -184,10 +184,14 @@ describe('revoking access @slow', () => {
       await expectRevoked({ name: 'stored', headers: { cookie } }, () => logOut('stored', cookie))
     })
 
-    it('rejects a copy of a cookie when its credential is deleted, but not after a logout', async () => {
+    it('rejects a copy of a cookie as soon as its logout returns', async () => {
       const cookie = await logIn('copied', 'cookie')
-      expect((await logOut('copied', cookie)).status).to.equal(200)
-      await expectRevoked({ name: 'copied', headers: { cookie } }, () => admin('DELETE', '/key-auths/copied'))
+      await expectRevoked({ name: 'copied', headers: { cookie } }, () => logOut('copied', cookie))
+    })
+
+    it('rejects a cookie as soon as its credential is deleted', async () => {
+      const cookie = await logIn('orphan', 'cookie')
+      await expectRevoked({ name: 'orphan', headers: { cookie } }, () => admin('DELETE', '/key-auths/orphan'))
     })
   })
 

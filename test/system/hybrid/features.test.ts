@@ -25,6 +25,7 @@ const pluginsByRoute: Readonly<Record<string, readonly JsonObject[]>> = {
     { name: 'session', config: { storage: 'kong' } },
     { name: 'key-auth', config: { anonymous: 'guest' } },
   ],
+  cookie: [{ name: 'session' }, { name: 'key-auth', config: { anonymous: 'guest' } }],
   plain: [{ name: 'rate-limiting', config: { year: 100, policy: 'cluster', fault_tolerant: false } }],
   tolerant: [{ name: 'rate-limiting', config: { year: 1, policy: 'cluster' } }],
   advanced: [
@@ -76,13 +77,13 @@ describe('plugins on data planes', () => {
       headers: { 'x-forwarded-proto': 'https' },
     })
 
-  async function logIn(node: NodeProcess): Promise<string> {
-    const { headers } = await node.call('/session?apikey=ada')
+  async function logIn(node: NodeProcess, path = '/session'): Promise<string> {
+    const { headers } = await node.call(`${path}?apikey=ada`)
     return String(headers.get('set-cookie')?.split(';')[0])
   }
 
-  const callerAt = async (node: NodeProcess, cookie: string) =>
-    (await node.call('/session', { headers: { cookie } })).body.headers['x-consumer-username']
+  const callerAt = async (node: NodeProcess, cookie: string, path = '/session') =>
+    (await node.call(path, { headers: { cookie } })).body.headers['x-consumer-username']
 
   it('run where neither Postgres nor the other data plane can be reached', () => far.expectSeparated())
 
@@ -199,5 +200,23 @@ describe('plugins on data planes', () => {
     controlPlane.signal('SIGHUP')
     await launched
     expect(await statuses('/tickets', { ticket: 'first' }, [node])).to.deep.equal([200])
+  })
+
+  it('end a session that only its cookie holds at both data planes, also after a logout while cut off', async () => {
+    const logOut = (cookie: string) =>
+      one.call('/cookie?session_logout', { method: 'POST', headers: { cookie } })
+    const callers = (cookie: string) =>
+      Promise.all([one, two].map((node) => callerAt(node, cookie, '/cookie')))
+    const [first, second] = [await logIn(two, '/cookie'), await logIn(two, '/cookie')]
+    expect(await callers(first)).to.deep.equal(['ada', 'ada'])
+    await logOut(first)
+    expect(await callers(first)).to.deep.equal(['guest', 'guest'])
+
+    await far.cutOff(one)
+    expect(await callers(second)).to.deep.equal(['ada', 'ada'])
+    const { status, headers } = await logOut(second)
+    expect([status, headers.get('set-cookie')?.split(';')[0]]).to.deep.equal([200, 'session='])
+    far.wireOf(one).reconnect()
+    await eventually(async () => expect(await callers(second)).to.deep.equal(['guest', 'guest']))
   })
 })

@@ -10,6 +10,7 @@ import { consumer as consumerEntity } from '../../../model/tables/consumer.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { andThen, type Refusal } from '../../api/plugin.ts'
 import type { PluginHeaders, PluginRequest } from '../../api/request.ts'
+import { loginLimit } from './login-limit.ts'
 
 const consumerById = lookupBy(consumerEntity, 'id')
 const { consumers: routeConsumers } = gatewayTables
@@ -36,6 +37,7 @@ export function identifyOwner(
   return andThen(found, (consumer) => {
     if (!consumer) throw reject()
     identifyConsumer(request, consumer)
+    if (credential.expires_at) loginLimit.set(request, { endsAt: Number(credential.expires_at) / 1000 })
     if (isRouteCredential) identifyOnRoute(request, credential, credential.id)
     else identifyByCredential(request, credential)
     return undefined

@@ -4,7 +4,7 @@ import type { Entity } from '../../../model/schema.ts'
 export const sessionEntity: Entity = {
   name: 'sessions',
   description:
-    'A session created by openid-connect, or by the session plugin if its `storage` is `kong`. Deleting it ends the session on all nodes.',
+    'A session created by openid-connect, or by the session plugin if its `storage` is `kong`. Deleting it ends the session on all nodes. Both plugins also record logouts here, and deleting such a record undoes them.',
   plainFields: [],
   key: 'session_id',
   isIssued: true,

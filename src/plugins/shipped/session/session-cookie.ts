@@ -58,12 +58,11 @@ export class SessionCookie {
       .join('')
   }
 
-  /** Returns the tickets that are genuine and have not timed out. */
-  read({ headers }: { readonly headers: Pick<PluginHeaders, 'all'> }, now: number): Ticket[] {
+  /** Returns the tickets that are genuine, including those that have timed out. */
+  read({ headers }: { readonly headers: Pick<PluginHeaders, 'all'> }): Ticket[] {
     return cookieValues(headers.all('Cookie'), this.name)
       .slice(0, triedMax)
       .flatMap((text) => unseal(text, this.#key, this.#purpose) ?? [])
-      .filter((ticket) => this.endsAt(ticket) > now)
   }
 
   endsAt(ticket: Ticket): number {

@@ -32,7 +32,7 @@ export const sessionFields = {
   ),
   storage: described(
     text({ one_of: ['cookie', 'kong'], default: 'cookie' }),
-    'Where sessions are stored. With `cookie`, a copy of the cookie still works after logout. With `kong`, sessions are stored in Postgres, and logging out ends them everywhere.',
+    'Where sessions are stored. With `cookie`, only a logout writes to Postgres. With `kong`, each login does, and the Admin API can list and end sessions.',
   ),
   audience: described(
     text({ default: 'default' }),

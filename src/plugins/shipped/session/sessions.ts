@@ -17,6 +17,7 @@ import { FailureLog } from '../../kit/failure-log.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { callerOf, consumerOf, isSameCaller } from './caller.ts'
 import { isLogout } from './logout.ts'
+import { Logouts } from './logouts.ts'
 import {
   dueTickets,
   latestExpiryOf,
@@ -42,6 +43,7 @@ interface NewSession {
 export class Sessions {
   readonly #host: NodeHost
   readonly #rows: SessionRows
+  readonly #logouts: Logouts
   readonly #oversized: FailureLog
   readonly #existingSessions = new PerRequest<RequestSession | 'ended'>()
   readonly #newSessions = new PerRequest<NewSession>()
@@ -49,6 +51,7 @@ export class Sessions {
   constructor(host: NodeHost) {
     this.#host = host
     this.#rows = new SessionRows(host)
+    this.#logouts = new Logouts(host)
     const message = 'sessions lack their claims, which do not fit into a cookie; set storage to kong'
     this.#oversized = new FailureLog(host, message, (sessions) => ({ sessions }))
   }
@@ -57,16 +60,30 @@ export class Sessions {
   access(
     request: TypedRowsRequest,
     config: SessionConfig,
-    { catalog, explain, once }: AccessTools,
+    tools: AccessTools,
   ): undefined | PluginAnswer | Promise<undefined | PluginAnswer> {
     // If `access` runs again after a logout, it no longer finds the session.
-    const logout = once('logout', () => ({ isDone: false }))
+    const logout = tools.once('logout', () => ({ isDone: false }))
     if (logout.isDone) return this.#logoutResponse(request)
     for (const name of config.request_headers ?? []) request.headers.remove(headerOf(name))
-    const now = this.#now()
-    const presented = cookiesOf(config).flatMap((cookie) =>
-      cookie.read(request, now).map((ticket) => ({ cookie, ticket })),
+    const genuine = cookiesOf(config).flatMap((cookie) =>
+      cookie.read(request).map((ticket) => ({ cookie, ticket })),
     )
+    // A cookie that has timed out can still log out, since a copy of it may have been kept in use.
+    return andThen(genuine.length > 0 && isLogout(request, config), (isLogout) => {
+      if (!isLogout) return this.#resume(request, config, genuine, tools)
+      return tools.explain ? loggedOutResponse : this.#logOut(request, config, genuine, tools.catalog, logout)
+    })
+  }
+
+  #resume(
+    request: TypedRowsRequest,
+    config: SessionConfig,
+    genuine: readonly PresentedTicket[],
+    { catalog, explain, once }: AccessTools,
+  ): undefined | Promise<undefined> {
+    const now = this.#now()
+    const presented = genuine.filter(({ cookie, ticket }) => cookie.endsAt(ticket) > now)
     return andThen(this.#find(presented, config, catalog), (existing) => {
       if (!existing && config.storage === 'kong' && !explain) {
         const login = once('login', (): { begun?: NewSession } => ({}))
@@ -74,16 +91,13 @@ export class Sessions {
         request.afterAccess = afterAccess
       }
       if (!existing) return undefined
-      return andThen(isLogout(request, config), (isLogout) => {
-        if (isLogout) return explain ? loggedOutResponse : this.#logOut(request, config, presented, logout)
-        return andThen(
-          consumerOf(existing.session.caller, config.secret as string, catalog, this.#host),
-          (consumer) => {
-            if (consumer) this.#identify(request, config, consumer, existing)
-            return undefined
-          },
-        )
-      })
+      return andThen(
+        consumerOf(existing.session.caller, config.secret as string, catalog, this.#host),
+        (consumer) => {
+          if (consumer) this.#identify(request, config, consumer, existing)
+          return undefined
+        },
+      )
     })
   }
 
@@ -94,7 +108,7 @@ export class Sessions {
       for (const cookie of cookiesOf(config)) cookie.clear(headers)
       return
     }
-    const caller = callerOf(request, config.secret as string)
+    const caller = callerOf(request, config.secret as string, this.#host)
     if (!caller) return
     const isSame = existing && isSameCaller(existing.session.caller, caller)
     const begun = isSame ? undefined : this.#begin(this.#newSessions.get(request), caller, config)
@@ -119,7 +133,7 @@ export class Sessions {
     presented: readonly PresentedTicket[],
     login: { begun?: NewSession },
   ): Promise<void> | undefined {
-    const caller = callerOf(request, config.secret as string)
+    const caller = callerOf(request, config.secret as string, this.#host)
     if (!caller && !request.credential && presented.some(({ ticket }) => this.#rows.mayStillArrive(ticket)))
       throw notStoredYet
     if (!caller) return undefined
@@ -137,24 +151,49 @@ export class Sessions {
     const [first, ...others] = presented
     if (!first) return undefined
     const { ticket } = first
-    const found = config.storage === 'kong' ? this.#rows.read(ticket, catalog) : sessionIn(ticket)
+    const found =
+      config.storage === 'kong' ? this.#rows.read(ticket, catalog) : this.#sessionIn(ticket, catalog)
     return andThen(found, (session) => {
-      const hasEnded = !session || (replacementOf(first, session)?.until ?? Infinity) <= this.#now()
-      if (hasEnded) return this.#find(others, config, catalog)
+      if (!session || endOf(first, session) <= this.#now()) return this.#find(others, config, catalog)
       return { session, first, presented: presented.filter((each) => each.ticket.id === ticket.id) }
     })
   }
 
+  /** Returns the session of a ticket that holds its caller, unless that session has logged out. */
+  #sessionIn(
+    { id, caller, madeAt }: Ticket,
+    catalog: View,
+  ): Session | undefined | Promise<Session | undefined> {
+    if (!caller) return undefined
+    const { consumer, loggedInAt = madeAt } = caller
+    return andThen(this.#logouts.has({ id, consumer, loggedInAt }, catalog), (hasLoggedOut) =>
+      hasLoggedOut ? undefined : { caller, replaced: {}, endsAt: Infinity },
+    )
+  }
+
   async #logOut(
     request: TypedRowsRequest,
-    { storage }: SessionConfig,
-    presented: readonly PresentedTicket[],
+    config: SessionConfig,
+    genuine: readonly PresentedTicket[],
+    catalog: View,
     logout: { isDone: boolean },
   ): Promise<PluginAnswer> {
-    const ids = new Set(presented.map(({ ticket }) => ticket.id))
-    if (storage === 'kong') await Promise.all([...ids].map((id) => this.#rows.remove(id)))
+    const tickets = new Map(genuine.map(({ ticket }) => [ticket.id, ticket]))
+    await Promise.all(tickets.values().map((ticket) => this.#end(ticket, config, catalog)))
     logout.isDone = true
     return this.#logoutResponse(request)
+  }
+
+  /** @throws {Refusal} if the session's row may still arrive, and so cannot be deleted yet */
+  async #end(ticket: Ticket, config: SessionConfig, catalog: View): Promise<void> {
+    const { id, caller } = ticket
+    if (caller) {
+      // A session from before 0.11.0 lacks its times. It began no later than now.
+      const times = caller.loggedInAt === undefined ? timesOf(caller, config, this.#now()) : caller
+      const session = { id, consumer: caller.consumer, loggedInAt: times.loggedInAt as number }
+      await this.#logouts.add(session, times.endsAt ?? Infinity, catalog)
+    } else if (await this.#rows.read(ticket, catalog)) await this.#rows.remove(id)
+    else if (this.#rows.mayStillArrive(ticket)) throw notStoredYet
   }
 
   #logoutResponse(request: TypedRowsRequest): PluginAnswer {
@@ -193,7 +232,7 @@ export class Sessions {
       madeAt: now,
       renewedAt: now,
       usedAt: now,
-      caller: isStored ? null : this.#fitted(caller, config),
+      caller: isStored ? null : this.#fitted({ ...caller, ...timesOf(caller, config, now) }, config),
     }
     const endsAt = latestExpiryOf(cookiesOf(config).map((cookie) => ({ cookie, ticket })))
     return {
@@ -245,9 +284,21 @@ function ticketsOf({ ticket, row }: NewSession, config: SessionConfig): readonly
   }))
 }
 
-/** Returns the session of a ticket that needs no row. */
-function sessionIn({ caller }: Ticket): Session | undefined {
-  return caller ? { caller, replaced: {}, endsAt: Infinity } : undefined
+/** Returns when a ticket stops working, apart from the timeouts of its cookie. */
+function endOf(presented: PresentedTicket, session: Session): number {
+  return Math.min(replacementOf(presented, session)?.until ?? Infinity, session.caller.endsAt ?? Infinity)
+}
+
+/**
+ * Returns the times of a session that begins now. Its end is fixed at the login, so that a route with longer
+ * timeouts cannot accept a cookie after the record of its logout has expired.
+ */
+function timesOf(caller: Caller, config: SessionConfig, now: number): Pick<Caller, 'loggedInAt' | 'endsAt'> {
+  // The `remember` cookie can restore the other one until its last second.
+  const lifetimes = cookiesOf(config).map(({ timeouts }) => Math.ceil(timeouts.absolute || Infinity))
+  const lastCookieEnd = lifetimes.reduce((sum, seconds) => sum + seconds, now)
+  const endsAt = Math.floor(Math.min(caller.endsAt ?? Infinity, lastCookieEnd))
+  return { loggedInAt: now, endsAt: Number.isFinite(endsAt) ? endsAt : undefined }
 }
 
 const cookiesOf = memoize((config: SessionConfig): readonly SessionCookie[] => {

@@ -35,6 +35,14 @@ export interface Caller {
   readonly groups: readonly string[] | null
   /** The claims that the service got at the login. Nodes before 0.10.0 neither set nor read them. */
   readonly claims?: ClaimsBySource | undefined
+  /** Only with `storage: cookie`. Nodes before 0.11.0 do not set or read it, or the members below. */
+  readonly loggedInAt?: number
+  /** When the session ends at the latest, whatever the timeouts of a route are. */
+  readonly endsAt?: number | undefined
+  /** A digest of the value behind the credential's vault reference at login. */
+  readonly vaultDigest?: string | undefined
+  /** Kong's SHA-1 of the password, if the credential still had it at login. */
+  readonly oldHash?: string
 }
 
 type Packed = readonly [

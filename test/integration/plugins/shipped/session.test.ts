@@ -92,10 +92,71 @@ describe('session', () => {
         expect([logout.status, logout.body]).deep.equal([200, ''])
         expect(jar(logout)).equal('session=; remember=')
         clock.advance(3000)
-        expect((await get('/', 'Cookie', cookie)).status).equal(storage === 'kong' ? 401 : 200)
+        expect((await get('/', 'Cookie', cookie)).status).equal(401)
+      })
+
+      it("ends every cookie of a session at a logout with one that has timed out, but not the caller's other sessions", async () => {
+        await configure({ storage, remember: true })
+        const [own = '', remember = ''] = jar(await get('/', 'apikey', 'bob')).split('; ')
+        pass(600)
+        const [copy, restored] = [(await isIn(own)).next, (await isIn(remember)).next]
+        pass(600)
+        const other = jar(await get('/', 'apikey', 'bob'))
+        const works = () =>
+          Promise.all([own, copy, restored, remember, other].map(async (one) => (await isIn(one)).isIn))
+        expect(await works()).deep.equal([false, true, true, true, true])
+        expect(jar(await post('/?session_logout', 'Cookie', own))).equal('session=; remember=')
+        expect(await works()).deep.equal([false, false, false, false, true])
       })
     })
   }
+
+  it('writes nothing for a login, and once for a repeated logout', async () => {
+    await configure()
+    let writes = 0
+    writer.onWrite = () => void writes++
+    const cookie = jar(await get('/', 'apikey', 'bob'))
+    expect([(await isIn(cookie)).isIn, writes]).deep.equal([true, 0])
+    for (let i = 0; i < 2; i++) await post('/?session_logout', 'Cookie', cookie)
+    expect(writes).equal(1)
+    expect(writer.rows(sessions)[0]?.expires_at).equal(clock.now() + 86_400_000)
+  })
+
+  it('accepts no cookie after the record of its logout has expired, even with longer timeouts', async () => {
+    await configure()
+    const cookie = jar(await get('/', 'apikey', 'bob'))
+    await post('/?session_logout', 'Cookie', cookie)
+    const endless = { idling_timeout: 0, rolling_timeout: 0, absolute_timeout: 0 }
+    setup.put('plugins', { ...plugin, config: { ...(plugin.config as JsonObject), ...endless } })
+    pass(86_400)
+    gateway.catalog.remove(sessions.name, () => true)
+    expect((await isIn(cookie)).isIn).equal(false)
+  })
+
+  it('clears the cookie at a logout without Postgres, and stores that logout later', async () => {
+    await configure()
+    const cookie = jar(await get('/', 'apikey', 'bob'))
+    failWrites(new WriteFailed('away', 'datastore-away'))
+    const logout = await post('/?session_logout', 'Cookie', cookie)
+    expect([logout.status, jar(logout), (await isIn(cookie)).isIn]).deep.equal([200, 'session=', false])
+    writer.onWrite = () => {}
+    pass(5)
+    await until(() => writer.rows(sessions).length === 1)
+    expect((await isIn(cookie)).isIn).equal(false)
+  })
+
+  it('rejects a cookie that is altered, or was issued for another audience', async () => {
+    await configure()
+    const cookie = jar(await get('/', 'apikey', 'bob'))
+    const altered = [10, 40, cookie.length - 3].map(
+      (at) => cookie.slice(0, at) + (cookie[at] === 'A' ? 'B' : 'A') + cookie.slice(at + 1),
+    )
+    for (const text of [...altered, cookie.slice(0, -4), 'session='])
+      expect((await isIn(text)).isIn).equal(false)
+    expect((await isIn(cookie)).isIn).equal(true)
+    setup.put('plugins', { ...plugin, config: { ...(plugin.config as JsonObject), audience: 'other' } })
+    expect((await isIn(cookie)).isIn).equal(false)
+  })
 
   it('confirms a logout although access runs again, and no longer finds the session', async () => {
     await configure({ storage: 'kong' })
@@ -343,6 +404,32 @@ describe('session', () => {
     for (const cookie of cookies) expect((await isIn(cookie)).isIn).equal(true)
     setup.put('basicauth_credentials', { ...login, password: await hashPassword('new', systemRandom) })
     for (const cookie of cookies) expect((await isIn(cookie)).isIn).equal(false)
+    const rehashed = await hashDigest(hash('sha1', `new${eve.id}`), systemRandom)
+    setup.put('basicauth_credentials', { ...login, password: rehashed })
+    for (const cookie of cookies) expect((await isIn(cookie)).isIn).equal(false)
+  })
+
+  it('ends when the vault reference of its credential gets another value', async () => {
+    const variables = { TROOP_TEST_OLD_EVE: 'o'.repeat(32), TROOP_TEST_NEW_EVE: 'n'.repeat(32) }
+    Object.assign(process.env, variables)
+    try {
+      await configure()
+      await setup.add('jwt', { anonymous: 'anonymous' })
+      const vault = gateway.add('vaults', {
+        prefix: 'own',
+        name: 'env',
+        config: { prefix: 'troop-test-old-' },
+      })
+      const secret = { key: 'k', algorithm: 'HS256', secret: '{vault://own/eve}' }
+      setup.addCredential('jwt_secrets', setup.addConsumer('eve'), secret)
+      const token = signedToken({ iss: 'k' }, variables.TROOP_TEST_OLD_EVE)
+      const cookie = jar(await get('/', 'Authorization', `Bearer ${token}`))
+      expect((await isIn(cookie)).isIn).equal(true)
+      gateway.add('vaults', { ...vault, config: { prefix: 'troop-test-new-' } })
+      expect((await isIn(cookie)).isIn).equal(false)
+    } finally {
+      for (const name in variables) delete process.env[name]
+    }
   })
 
   it('ends when its key expires or moves to another consumer', async () => {

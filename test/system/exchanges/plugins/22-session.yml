@@ -169,18 +169,9 @@
   http: GET /?session_logout=true
   headers: { host: sess.test, cookie: <cookie> }
   response:
-    status: 200
-    headers: { content-type: application/json, session-id: <session-id>, session-timeout: <s> }
-    body:
-      method: GET
-      url: /?session_logout=true
-      headers:
-        cookie: session=<cookie>
-        x-consumer-custom-id: c 1
-        x-consumer-id: <id 11>
-        x-consumer-username: bob
-        x-credential-identifier: <id 21>
-      body: ""
+    status: 503
+    headers: { content-type: application/json; charset=utf-8 }
+    body: { message: Service unavailable }
 
 - admin: POST /routes
   json:
