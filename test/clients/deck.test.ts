@@ -488,6 +488,23 @@ describe('decK', () => {
       await expectNoDifference(fileOf(file))
     })
 
+    it("syncs an export without restoring an expired key, or adding a key's age to its life", async () => {
+      const expires_at = new Date(Date.now() + 3_600_000).toISOString()
+      const keyauth_credentials = [
+        { key: 'ended', expires_at: '2020-01-01' },
+        { key: 'ending', created_at: 1, expires_at },
+      ]
+      const text = JSON.stringify({
+        _format_version: '3.0',
+        consumers: [{ username: 'shop', keyauth_credentials }],
+      })
+      await first.askGateway('POST', '/config/apply', { files: [{ name: 'keys.yml', text }] })
+      await deck.sync((await first.askGateway('GET', '/config?format=deck')).body.config)
+      const { data } = (await first.askGateway('GET', '/key-auths')).body
+      expect(data.map(({ key }: JsonObject) => key)).deep.equal(['ending'])
+      expect(data[0].ttl).within(3000, 3660)
+    })
+
     it("keeps a session's secret that the file leaves out", async () => {
       const syncedSecret = async () => {
         await deck.sync(fileOf({ plugins: [{ name: 'session' }] }))
