@@ -23,6 +23,7 @@ import { Compressors } from './compression/compressors.ts'
 import type { Configured, DryRunDeps, Resolving } from './dry-run/dry-run.ts'
 import { type ExplainedRequest, explainRequest } from './dry-run/request-explainer.ts'
 import { type ShadowOrder, ShadowRun } from './dry-run/shadow-run.ts'
+import { plannedAddresses } from './dry-run/upstream-capacity.ts'
 import type { BodyBudget } from './http/body-budget.ts'
 import { heldBytesMaxDefault } from './http/buffered-body.ts'
 import { clientAddressRule, peerTrustRule, type RealIp } from './http/client-address.ts'
@@ -200,7 +201,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   const chains = new PluginChains(options.kong08Plugins, host, pluginActivity)
   const routeChains = new PluginChains(options.routePlugins, host, pluginActivity, chains)
   const connect = (
-    { catalog, tables }: Configured,
+    { catalog, tables, upstreams }: Configured,
     routeChains: PluginChains,
     chains: PluginChains,
     output: Pick<RequestResolverDeps, 'logger' | 'logThrottle'>,
@@ -209,6 +210,7 @@ export function createProxy(options: ProxyOptions): Gateway {
       tables,
       expectsRoutes: options.expectsRoutes,
       chains: routeChains,
+      addressesOf: (service) => plannedAddresses(outbound, service, upstreams?.get(service.host)),
       headers,
       peerTrust,
       clientAddress,

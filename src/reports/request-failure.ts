@@ -72,7 +72,7 @@ export function violationOf({ operation, violation }: Violation): string | undef
 /** Returns the details of a rejection, such as `Invalid signature`, if there are any. */
 export function detailOf(record: RequestRecord): string | undefined {
   const { plugin, status, reason, client, denial } = record
-  if (record.violation || reason !== null) return violationOf(record)
+  if (record.violation || reason !== null) return violationOf(record) ?? denial
   if (plugin === 'acl') return status === 403 ? 'Not in an allowed group, or in a denied one' : undefined
   if (plugin === 'ip-restriction') return `The address ${client} is not allowed`
   return plugin && plugin !== 'request-termination' && status === 429 ? 'A limit is used up' : denial

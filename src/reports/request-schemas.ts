@@ -46,7 +46,7 @@ export const requestRecord = z.object({
   denial: text
     .exactOptional()
     .describe(
-      'the message with which a plugin rejected the request, and the cause if the client did not get it',
+      'why a plugin rejected the request, or the guard that its path could bypass',
     ),
   claimed_consumer: text
     .exactOptional()

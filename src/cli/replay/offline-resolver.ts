@@ -1,11 +1,13 @@
 // Resolves logged requests with the router and the plugin chains of a real gateway. Only the plugins that
 // decide by the request's head and the configuration are opened and run, so nothing is sent or counted.
+import { isIP } from 'node:net'
 import { systemClock } from '../../base/clock.ts'
 import { parseQuery } from '../../base/http/query.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
 import { memoize } from '../../base/memoize.ts'
+import type { Address } from '../../base/net/address.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { ApiRouting } from '../../kong08/routing/api-routing.ts'
@@ -73,7 +75,7 @@ export class OfflineResolver {
     }
     const kong08 = new ApiRouting(new Router(), chains, 'troop')
     const headers = gatewayHeaders('troop')
-    const shared = { ...host, ...peers, catalog }
+    const shared = { ...host, ...peers, catalog, addressesOf: this.#addressesOf }
     this.#resolver = new RequestResolver({
       ...shared,
       routing: new RouteRouting({ ...shared, tables, chains, kong08, headers, expectsRoutes: true }),
@@ -103,6 +105,12 @@ export class OfflineResolver {
       ...resolution,
       unknown: isUnusable ? 'an entity cannot run here, as without a vault value' : this.#unknown,
     }
+  }
+
+  readonly #addressesOf = async (service: Address): Promise<Address[]> => {
+    if (isIP(service.host)) return [service]
+    this.#unknown = 'the path is ambiguous if two services have the same server, which needs a DNS lookup'
+    return []
   }
 
   #phasesOf(plugin: ShippedPlugin, host: NodeHost): Phases {

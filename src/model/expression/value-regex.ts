@@ -1,6 +1,6 @@
 // The regular expression after `~` in an expression. It matches anywhere in a value, unless it begins with
 // `^`.
-import { capturesOf, PathRegex, type RegexMatch } from '../regex/path-regex.ts'
+import { capturesOf, matchesFolded, PathRegex, type RegexMatch } from '../regex/path-regex.ts'
 import { withRe2Spelling } from '../regex/regex-dialect.ts'
 import { containsInOrder, literalsOf } from '../regex/regex-literals.ts'
 import { regexProgram, validateProgram } from '../regex/regex-programs.ts'
@@ -15,6 +15,11 @@ export interface ValueRegex {
    * @param value  starts with `beginning`
    */
   matches(value: string): boolean
+  /**
+   * Like `matches`, but ignores case.
+   * @param value  any result of `foldCase`
+   */
+  matchesFolded(value: string): boolean
   /**
    * Takes several times as long as `matches`.
    * @param value  a value that matches
@@ -50,6 +55,10 @@ class SearchingRegex implements ValueRegex {
 
   matches(value: string): boolean {
     return containsInOrder(value, this.#literals) && (regexProgram(this.#regex, value)?.test(value) ?? true)
+  }
+
+  matchesFolded(value: string): boolean {
+    return matchesFolded(this.#regex, this.#literals, value)
   }
 
   match(value: string): RegexMatch {

@@ -1,5 +1,6 @@
 // A regular expression for the beginning of a path.
 import type { Matcher } from 're2js'
+import { foldCase } from '../../base/letter-case.ts'
 import { withRe2Spelling } from './regex-dialect.ts'
 import { containsInOrder, literalsOf } from './regex-literals.ts'
 import { regexProgram, validateProgram } from './regex-programs.ts'
@@ -72,6 +73,15 @@ export class PathRegex {
   }
 
   /**
+   * Like `matches`, but ignores case.
+   * @param path  any result of `foldCase`
+   */
+  matchesFolded(path: string): boolean {
+    if (!path.startsWith(foldCase(this.beginning))) return false
+    return this.#regex === undefined || matchesFolded(this.#regex, this.#literals, path.slice(this.#skipped))
+  }
+
+  /**
    * Takes several times as long as `matches`.
    * @param path  a path that matches
    */
@@ -82,6 +92,12 @@ export class PathRegex {
     const matched = path.slice(0, this.#skipped + matcher.end())
     return { text: matched, captures: capturesOf(matcher, matched) }
   }
+}
+
+/** @param literals  the strings that every match contains */
+export function matchesFolded(regex: string, literals: readonly string[], folded: string): boolean {
+  if (!containsInOrder(folded, literals.map(foldCase))) return false
+  return regexProgram(`(?i)${regex}`, folded)?.test(folded) ?? true
 }
 
 /**

@@ -15,6 +15,7 @@ import { type ShippedPhases, type ShippedPlugin, traitsKey } from '../../plugins
 import { isSourceFinal, type Substitute } from '../../plugins/api/substitute.ts'
 import type { ExplainedPlugin } from '../../reports/request-explanation.ts'
 import type { ValidationResult } from '../../reports/request-violation.ts'
+import type { PlannedUpstream } from '../../reports/shadow-report.ts'
 import type { Outbound } from '../outbound/outbound.ts'
 import { PluginChains, type PluginStep } from '../pipeline/plugin-chains.ts'
 import type { ProxyRequest } from '../pipeline/proxy-request.ts'
@@ -34,6 +35,8 @@ export interface Resolving {
 export interface Configured {
   readonly catalog: Catalog
   readonly tables: RouteTables
+  /** The upstreams whose targets differ from the live ones, by their names. */
+  readonly upstreams?: ReadonlyMap<string, PlannedUpstream>
 }
 
 /** The catalog and the tables are those of real requests. */

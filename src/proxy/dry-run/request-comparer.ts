@@ -60,7 +60,6 @@ export interface ComparedRequest {
 }
 
 export interface Planned extends Configured {
-  /** The upstreams whose targets change, by their names. */
   readonly upstreams: ReadonlyMap<string, PlannedUpstream>
   /** The current and the planned rows of the validators that change. Without any, no bodies are copied. */
   readonly validators: readonly Row[]

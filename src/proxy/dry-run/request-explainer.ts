@@ -17,7 +17,7 @@ import type {
   RequestToExplain,
 } from '../../reports/request-explanation.ts'
 import { SecretParameters } from '../access-log/secret-parameters.ts'
-import { unusableRowOf } from '../http/errors.ts'
+import { PathAmbiguous, unusableRowOf } from '../http/errors.ts'
 import { Headers } from '../http/headers.ts'
 import { type GatewayResponse, http2Version, type IncomingRequest } from '../http/request.ts'
 import type { UpstreamUrl } from '../http/upstream.ts'
@@ -170,8 +170,9 @@ function outcomeOf(
   const { status } = finalResponse
   const isUnmatched = status === 404 && !match?.subject.id
   const outcome = isUnmatched ? 'unmatched' : status < 400 ? 'answered' : 'refused'
-  // The response does not identify the unusable row, because any client can receive it.
-  const message = unusableRowOf(error)?.message ?? messageOf(finalResponse)
+  // The response identifies neither an unusable row nor a guarded route, because any client can receive it.
+  const advice = error instanceof PathAmbiguous ? error.advice : undefined
+  const message = unusableRowOf(error)?.message ?? advice ?? messageOf(finalResponse)
   return { outcome, status, message, target: null, url: null, targets }
 }
 

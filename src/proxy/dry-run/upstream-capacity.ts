@@ -1,9 +1,12 @@
-// Determines for a shadow run whether an upstream has enough healthy weight to serve requests, now or after a
-// plan.
+// Determines for a shadow run which servers an upstream has, and whether they have enough healthy weight to
+// serve requests, now or after a plan.
+import { type Address, parseAddress } from '../../base/net/address.ts'
 import type { PlannedUpstream } from '../../reports/shadow-report.ts'
 import type { Balancer } from '../balancing/balancer.ts'
+import type { NamedService } from '../balancing/srv-hosts.ts'
 import type { TargetAddress } from '../balancing/target-address.ts'
 import { byTier, failoverTier, isEnough, shareOf } from '../balancing/upstream-state.ts'
+import type { Outbound } from '../outbound/outbound.ts'
 
 export type LiveUpstream = Pick<Balancer, 'addresses' | 'settings'>
 
@@ -20,6 +23,16 @@ interface Server {
 export function canServe(live: LiveUpstream | undefined, planned?: PlannedUpstream): boolean {
   if (planned) return hasServingTier(plannedServers(live?.addresses ?? [], planned), planned)
   return !live || hasServingTier(live.addresses.map(serverOf), live.settings)
+}
+
+/** @param planned  undefined if the targets stay as they are */
+export async function plannedAddresses(
+  outbound: Pick<Outbound, 'addressesOf'>,
+  service: NamedService,
+  planned: PlannedUpstream | undefined,
+): Promise<readonly Address[]> {
+  const hosts = planned?.targets.map(({ target }) => ({ ...service, ...parseAddress(target) })) ?? [service]
+  return (await Promise.all(hosts.map((host) => outbound.addressesOf?.(host) ?? []))).flat()
 }
 
 function hasServingTier(servers: readonly Server[], settings: { readonly threshold: number }): boolean {

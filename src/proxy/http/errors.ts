@@ -173,13 +173,25 @@ export class NotFresh extends TroopError {
 
 /** An upstream could read the path as a path that matches another route, or no route. */
 export class PathAmbiguous extends TroopError {
-  /** The scope that the decoded and normalized path escapes from. */
-  readonly left: 'API' | 'match' | 'service'
+  /** The scope that the decoded and normalized path escapes from, or the guard that it could bypass. */
+  readonly left: 'API' | 'match' | 'service' | { readonly route: string; readonly guard: string }
 
   constructor(path: string, left: PathAmbiguous['left']) {
     const shown = path.length > 200 ? `${path.slice(0, 200)}…` : path
-    super('path-ambiguous', `decoded and normalized, the path ${shown} leaves its ${left}`)
+    const reason = typeof left === 'string' ? `leaves its ${left}` : `is for the route ${left.route}`
+    super('path-ambiguous', `decoded and normalized, the path ${shown} ${reason}`)
     this.left = left
+  }
+
+  /** For operators only, since it names a route. It does not quote the request. */
+  get advice(): string | undefined {
+    if (typeof this.left === 'string') return undefined
+    const { route, guard } = this.left
+    return (
+      `The service could read this as a request for the route ${route}, and bypass its ${guard}. ` +
+      `Send the request as that route expects it, give both routes the same ${guard}, ` +
+      'or add a route for this exact path if it is public.'
+    )
   }
 }
 
@@ -324,8 +336,11 @@ export function resolutionFailed(error: unknown): GatewayResponse {
 
 /** Without the path, so that a link can't put text of its choice on the page. */
 function pathRejected({ left }: PathAmbiguous): GatewayResponse {
-  const message = `The path is ambiguous: decoded and normalized, it leaves its ${left}`
-  return { status: 400, body: { message } }
+  const reason =
+    typeof left === 'string'
+      ? `decoded and normalized, it leaves its ${left}`
+      : 'the service could read the request as one for another route'
+  return { status: 400, body: { message: `The path is ambiguous: ${reason}` } }
 }
 
 function unavailable(message: string): GatewayResponse {

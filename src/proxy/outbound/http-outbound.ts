@@ -6,7 +6,7 @@ import { isIP } from 'node:net'
 import QuickLRU from 'quick-lru'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { InFlight } from '../../base/in-flight.ts'
-import { formatAddress } from '../../base/net/address.ts'
+import { type Address, formatAddress } from '../../base/net/address.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
 import { type Memory, unlimitedMemory } from '../../base/threads/memory-budget.ts'
@@ -14,7 +14,7 @@ import { WriteBatch } from '../../base/write-batch.ts'
 import type { Balancer } from '../balancing/balancer.ts'
 import type { Balancing } from '../balancing/balancing.ts'
 import { type HashedRequest, hashValue } from '../balancing/hash-value.ts'
-import { SrvHosts } from '../balancing/srv-hosts.ts'
+import { type NamedService, SrvHosts } from '../balancing/srv-hosts.ts'
 import { heldBytesMaxDefault } from '../http/buffered-body.ts'
 import { Headers } from '../http/headers.ts'
 import type { Upstream } from '../http/upstream.ts'
@@ -247,6 +247,15 @@ export class HttpOutbound implements Outbound, Connector {
 
   upstreamNamed(name: string): Balancer | undefined {
     return this.#context.balancing.findUpstream(name)
+  }
+
+  async addressesOf(service: NamedService): Promise<readonly Address[]> {
+    const { host, port } = service
+    const balancer = this.#options.balancing?.find(host) ?? this.#srvHosts.find(service)
+    if (balancer) return balancer.addresses.map(({ address, port }) => ({ host: address, port }))
+    if (isIP(host)) return [service]
+    const found = await this.#resolver.resolve(host).catch(() => [])
+    return found.map(({ address }) => ({ host: address, port }))
   }
 
   stop(): void {

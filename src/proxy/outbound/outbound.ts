@@ -2,10 +2,12 @@
 // The implementation manages connections and their reuse.
 
 import type { Socket } from 'node:net'
+import type { Address } from '../../base/net/address.ts'
 import type { LateReader, LateReaderSource } from '../../plugins/api/late-reader.ts'
 import type { Refusal } from '../../plugins/api/plugin.ts'
 import type { Balancer } from '../balancing/balancer.ts'
 import type { HashedRequest } from '../balancing/hash-value.ts'
+import type { NamedService } from '../balancing/srv-hosts.ts'
 import type { UpstreamFailed } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
 import type { BodyHolder, RequestStream } from '../http/request.ts'
@@ -161,6 +163,8 @@ export interface Outbound {
   previewTargets?(upstream: Upstream, origin: HashedRequest): TargetPreview | undefined
   /** Returns undefined unless an upstream has this name. Unlike `previewTargets`, it chooses no target. */
   upstreamNamed?(name: string): Pick<Balancer, 'addresses' | 'settings'> | undefined
+  /** Returns the addresses of a service's targets or host, or none if the host does not resolve. */
+  addressesOf?(service: NamedService): Promise<readonly Address[]>
   /** @throws {TypeError} for an invalid target, or a Content-Length that doesn't fit the body */
   send(request: OutboundRequest, receiver: ResponseReceiver): Exchange
   /** Opens a connection for a stream route. */

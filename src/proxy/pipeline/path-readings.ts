@@ -1,11 +1,14 @@
 // Checks that no upstream can interpret a path differently than the router does. A "reading" of a path is one
 // way in which an upstream server may interpret it. All servers agree on plain paths. In other paths, a
 // server may or may not decode bytes, skip empty segments and resolve `..` (RFC 3986, 5.2.4), in any order.
+//
+// `isReadAs` covers these readings, none of which may select another route. `readingsOf` adds those of a
+// servlet container. Ordinary paths have these too, so they only matter for guards and a service's path.
 
-/** Matches every path that is not plain. */
-const special = /[%\\]|\/[/.]/
+/** Matches every path that is not plain. `strip_path` can turn `/api..;` into the segment `..;`. */
+const special = /[%\\]|\/[/.]|\.\.;/
 
-/** True if all servers read the path in the same way. */
+/** True if the path has no escapes, and no empty or dot segments. */
 export function isPlainPath(path: string): boolean {
   return !special.test(path)
 }
@@ -22,7 +25,7 @@ const steps: readonly ((path: string) => string)[] = [
   (path) => path.replaceAll('\\', '/'),
   (path) => path.replaceAll(slash, '/'),
   (path) => path.replaceAll(backslash, '/'),
-  (path) => path.replace(/\/{2,}/g, '/'),
+  mergeSlashes,
   removeDotSegments,
 ]
 
@@ -62,7 +65,9 @@ export function isReadAs(path: string, isExpected: (reading: string) => boolean)
 export function staysBelow(base: string, path: string): boolean {
   if (base === '') return true
   const rest = path.slice(base.length)
-  return isReadAs(`${basePlaceholder}${rest}`, (reading) => `${reading}/`.startsWith(`${basePlaceholder}/`))
+  if (!/(?:[/\\]|%2f|%5c)(?:\.|%2e){2}/i.test(rest)) return true
+  const isBelow = (reading: string) => `${reading}/`.startsWith(`${basePlaceholder}/`)
+  return readingsOf(basePlaceholder + rest)?.every(isBelow) ?? false
 }
 
 /**
@@ -71,6 +76,37 @@ export function staysBelow(base: string, path: string): boolean {
  */
 const basePlaceholder = '/\u2302'
 
+/** Steps that a server may apply to the path that it receives, in any order. `%25` is never decoded twice. */
+const servletSteps: readonly ((path: string) => string)[] = [
+  (path) => path.replaceAll('\\', '/'),
+  (path) => path.replace(/%5c/gi, '/'),
+  (path) => path.replace(/%2f/gi, '/'),
+  (path) => path.replace(/%3b/gi, ';'),
+  (path) => path.replace(/%(?!25|2f|3b|5c)[\da-f]{2}/gi, unescape),
+  // Drops the parameters of each segment (Jakarta Servlet 6.0, 3.5.2).
+  (path) => path.replace(/;[^/]*/g, ''),
+  mergeSlashes,
+  removeDotSegments,
+]
+
+/** Like `charsMax`. An ordinary path with parameters and escapes has a dozen readings, and can be long. */
+const servletCharsMax = 131_072
+
+/**
+ * Returns `path` and all of its readings, or undefined if there are too many. The readings of a normalized
+ * path keep the escapes that the server has not decoded, so routes can be matched against them.
+ */
+export function readingsOf(path: string): string[] | undefined {
+  let chars = 0
+  const readings = new Set([path])
+  for (const reading of readings) {
+    chars += reading.length
+    if (chars > servletCharsMax) return undefined
+    for (const step of servletSteps) readings.add(step(reading))
+  }
+  return [...readings]
+}
+
 /** Decodes once, so `%252F` becomes `%2F`. Servlet containers drop text after `;`: `..;a` is `..` to them. */
 function decoded(path: string): string {
   // Unlike decodeURIComponent, `unescape` accepts bytes that are not UTF-8, and keeps invalid escapes.
@@ -78,7 +114,12 @@ function decoded(path: string): string {
   return text.includes(';') ? text.replace(/([/\\\u2215\u2216]\.\.?);[^/\\\u2215\u2216]*/g, '$1') : text
 }
 
+function mergeSlashes(path: string): string {
+  return path.replace(/\/{2,}/g, '/')
+}
+
 function removeDotSegments(path: string): string {
+  if (!path.includes('/.')) return path
   const kept: string[] = []
   for (const segment of path.slice(1).split('/')) {
     if (segment === '..') kept.pop()

@@ -215,6 +215,8 @@ export class RequestResolver {
     const { logger, logThrottle } = this.#deps
     if (error instanceof Refusal)
       return match && request ? match.dialect.rejectionResponse(error, request) : error.answer
+    if (error instanceof PathAmbiguous && request)
+      request.denial = { message: error.advice, consumer: undefined, isProven: false }
     const { level, message, key, ...fields } = logLineFor(error, match, plugin)
     logThrottle.log(key ?? message, (suppressed) =>
       logger[level](message, { ...fields, keptBack: suppressed }),

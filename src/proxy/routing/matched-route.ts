@@ -4,7 +4,7 @@
 import { forwardedScheme, type Scheme } from '../../base/http/forwarded-proto.ts'
 import type { View } from '../../catalog/catalog.ts'
 import type { ConsumerRow, NamedRow, ServiceRow, Unchecked } from '../../model/entity-rows.ts'
-import type { GroupFinder } from '../../plugins/api/plugin.ts'
+import { andThen, type GroupFinder } from '../../plugins/api/plugin.ts'
 import type { PeerTrust } from '../http/client-address.ts'
 import { headerFlags } from '../http/field-names.ts'
 import { clientHeaders, notForUpstream } from '../http/header-forwarding.ts'
@@ -14,7 +14,8 @@ import type { Dialect, Match, OpenOptions, RoutedRequest } from '../pipeline/mat
 import type { Chain, PluginStep } from '../pipeline/plugin-chains.ts'
 import { ProxyRequest } from '../pipeline/proxy-request.ts'
 import { proxyAssertedFlags } from './dialect/forwarded-headers.ts'
-import type { RoutePlan } from './plans/route-plan.ts'
+import type { GuardCheck } from './guard-check.ts'
+import type { ChainOf, RoutePlan } from './plans/route-plan.ts'
 import type { RoutePlans } from './plans/route-plans.ts'
 import { changedService, serviceUpstream } from './plans/service-upstream.ts'
 import { upstreamHost, upstreamPath } from './plans/upstream-request.ts'
@@ -28,11 +29,13 @@ export class MatchedRoute implements Match {
   readonly #path: string
   readonly #id: string
   readonly #plans: RoutePlans
+  readonly #guards: GuardCheck | undefined
 
   /**
    * @param found  null if no route matches
    * @param path   the normalized path that was matched
    * @param id     the request id
+   * @param guards  checks a request that has a route
    */
   constructor(
     plan: RoutePlan,
@@ -42,6 +45,7 @@ export class MatchedRoute implements Match {
     answer: GatewayResponse | undefined,
     plans: RoutePlans,
     dialect: Dialect,
+    guards?: GuardCheck,
   ) {
     this.answer = answer
     this.dialect = dialect
@@ -50,6 +54,7 @@ export class MatchedRoute implements Match {
     this.#path = path
     this.#id = id
     this.#plans = plans
+    this.#guards = guards
   }
 
   get subject(): Partial<NamedRow> {
@@ -113,16 +118,26 @@ export class MatchedRoute implements Match {
   }
 
   isSame(other: Match | null): boolean {
-    return other instanceof MatchedRoute && other.#plan === this.#plan
+    if (!(other instanceof MatchedRoute) || other.#plan !== this.#plan) return false
+    // Another route may have gained a guard.
+    return !other.#found || !this.#guards?.findGuarded(other.#found)
   }
 
   /** If the router itself responds to the request, only global plugins run. */
-  plugins(): Chain {
-    return this.answer ? this.#plans.planOf(undefined).chain : this.#plan.chain
+  plugins(): Chain | Promise<Chain> {
+    return this.answer ? this.#plans.planOf(undefined).chain : this.#verified(this.#plan.chain)
   }
 
   consumerPlugins(view: View, consumer: Unchecked<ConsumerRow>): Chain | Promise<Chain> {
-    return this.#plans.chainForConsumer(view, consumer, this.#plan)
+    return andThen(this.#plans.chainsForConsumer(view, consumer), (chainOf) => {
+      const chain = chainOf(this.#plan)
+      return chain === this.#plan.chain ? chain : this.#verified(chain, chainOf)
+    })
+  }
+
+  #verified(chain: Chain, chainOf?: ChainOf): Chain | Promise<Chain> {
+    const verdict = this.#found && this.#guards?.verify(this.#found, chainOf)
+    return verdict ? verdict.then(() => chain) : chain
   }
 
   open(

@@ -20,14 +20,13 @@ import type {
   Routing,
 } from '../pipeline/match.ts'
 import { isPlainPath, isReadAs, staysBelow } from '../pipeline/path-readings.ts'
-import type { PluginChains } from '../pipeline/plugin-chains.ts'
 import type { GatewayHeaders } from './dialect/gateway-headers.ts'
 import { RequestIds } from './dialect/request-ids.ts'
 import { badRequest, misdirected, noRouteMatched, routeDialect } from './dialect/route-dialect.ts'
+import { GuardCheck, type GuardCheckOptions } from './guard-check.ts'
 import { MatchedRoute, ProvisionalMatch, RejectedMatch } from './matched-route.ts'
 import type { RoutePlan } from './plans/route-plan.ts'
 import { RoutePlans } from './plans/route-plans.ts'
-import type { RouteTables } from './plans/route-tables.ts'
 import { upstreamPath } from './plans/upstream-request.ts'
 import { protocolResponse } from './protocol-response.ts'
 import { type Comparison, compareRoutes } from './route-comparison.ts'
@@ -35,11 +34,9 @@ import { hostAttributes, type RequestAttributes } from './router/request-attribu
 import { comparesServerName } from './router/route.ts'
 import type { RouteMatch } from './router/route-index.ts'
 
-export interface RouteRoutingOptions {
-  readonly tables: RouteTables
+export interface RouteRoutingOptions extends GuardCheckOptions {
   /** Matched first. */
   readonly kong08: Kong08Routing
-  readonly chains: PluginChains
   readonly headers: GatewayHeaders
   readonly peerTrust: PeerTrust
   readonly clientAddress: ClientAddress
@@ -51,6 +48,7 @@ export interface RouteRoutingOptions {
 export class RouteRouting implements Routing {
   readonly #options: RouteRoutingOptions
   readonly #plans: RoutePlans
+  readonly #guards: GuardCheck
   readonly #dialect: Dialect
   readonly #ids: RequestIds
 
@@ -58,6 +56,7 @@ export class RouteRouting implements Routing {
     const { tables, chains, headers, random } = options
     this.#options = options
     this.#plans = new RoutePlans(tables, chains)
+    this.#guards = new GuardCheck(options, this.#plans)
     this.#ids = new RequestIds(random)
     this.#dialect = routeDialect(headers, this.#ids)
   }
@@ -171,6 +170,7 @@ export class RouteRouting implements Routing {
       peer,
       // Plugins cannot change who the client is.
       clientAddress: rewritten ? () => clientAddress(peer, request.headers) : clientAddress,
+      hasRepeatedValues: false,
     }
   }
 
@@ -233,7 +233,7 @@ export class RouteRouting implements Routing {
     const id = request.id ?? this.#ids.next()
     const plan = this.#plans.planOf(found?.candidate)
     const response = this.#routerResponse(request, path, plan, id)
-    return new MatchedRoute(plan, found, path ?? '/', id, response, this.#plans, this.#dialect)
+    return new MatchedRoute(plan, found, path ?? '/', id, response, this.#plans, this.#dialect, this.#guards)
   }
 
   #routerResponse(

@@ -41,6 +41,19 @@ describe('troop config replay', () => {
     return report.not_judged_reasons[0]?.reason ?? (report.same === 1 ? 'same' : 'unreadable')
   }
 
+  it('reports a path that would bypass a guard, unless that depends on DNS', async () => {
+    const record = kongRecord({ uri: '/orders/Admin' })
+    const verdictWith = async (host: string) => {
+      const services = [
+        { name: 'orders', host: 'orders.test', routes: [{ name: 'orders', paths: ['/orders'] }] },
+        { name: 'admin', host, routes: [{ name: 'admin', paths: ['/orders/admin'] }], plugins: [keyAuth] },
+      ]
+      return verdictOf(record, await readConfiguration(dir, { services }))
+    }
+    expect(await verdictWith('orders.test')).to.equal('outcome: served -> 400')
+    expect(await verdictWith('admin.test')).to.include('needs a DNS lookup')
+  })
+
   it('reads batches, prefixes, byte order marks, CRLF, UTF-16 and gzip', async () => {
     const text = `\uFEFF${line}\r\n\r\n[${line},${line}]\r\nkong-1  | ${line}`
     const utf16 = Buffer.from(text, 'utf16le')

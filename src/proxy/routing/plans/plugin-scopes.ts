@@ -13,7 +13,8 @@ import { GroupedRows } from './grouped-rows.ts'
 export class PluginScopes extends GroupedRows<PluginRow> {
   /** A new object after each change of a group's plugin. */
   groupsVersion: object | undefined
-  readonly #countsByName = new Map<string, { readonly count: number }>()
+  /** `scoped` counts the rows for a route or a service. */
+  readonly #countsByName = new Map<string, { readonly count: number; readonly scoped: number }>()
 
   constructor(mapMax: number) {
     super(scopeOf, mapMax)
@@ -21,6 +22,11 @@ export class PluginScopes extends GroupedRows<PluginRow> {
 
   hasName(name: string): boolean {
     return Boolean(this.#countsByName.get(name)?.count)
+  }
+
+  /** Returns the names of the plugins that are configured for a route or a service. */
+  scopedNames(): string[] {
+    return [...this.#countsByName].flatMap(([name, { scoped }]) => (scoped > 0 ? name : []))
   }
 
   /** Returns a new object after each change of a row with this name. */
@@ -44,9 +50,10 @@ export class PluginScopes extends GroupedRows<PluginRow> {
     super.remove(id)
   }
 
-  #count({ name, consumer_group }: PluginRow, change: number): void {
+  #count({ name, consumer_group, route, service }: PluginRow, change: number): void {
     if (consumer_group) this.groupsVersion = {}
-    this.#countsByName.set(name, { count: (this.#countsByName.get(name)?.count ?? 0) + change })
+    const { count = 0, scoped = 0 } = this.#countsByName.get(name) ?? {}
+    this.#countsByName.set(name, { count: count + change, scoped: scoped + (route || service ? change : 0) })
   }
 }
 

@@ -35,6 +35,9 @@ export interface RoutePlan {
   readonly api: Row
 }
 
+/** Returns the plugins that a route runs for one caller. */
+export type ChainOf = (plan: RoutePlan) => Chain
+
 export interface CachedPlan extends RoutePlan {
   /**
    * The `RoutePlans` that built this plan. Another instance has different plugin instances, and cannot use

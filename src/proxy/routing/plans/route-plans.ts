@@ -18,7 +18,7 @@ import type { Upstream } from '../../http/upstream.ts'
 import type { Chain, PluginChains } from '../../pipeline/plugin-chains.ts'
 import type { Candidate } from '../router/candidate.ts'
 import { outrankedBy, selectPlugins } from './plugin-scopes.ts'
-import type { CachedPlan, PlanSources, RoutePlan } from './route-plan.ts'
+import type { CachedPlan, ChainOf, PlanSources, RoutePlan } from './route-plan.ts'
 import type { RouteTables } from './route-tables.ts'
 import { serviceUpstream } from './service-upstream.ts'
 
@@ -77,15 +77,18 @@ export class RoutePlans {
     )
   }
 
-  /** Adds the plugins of the consumer and its groups to the plan's chain. Rejects if a lookup fails. */
-  chainForConsumer(view: View, consumer: Unchecked<ConsumerRow>, plan: RoutePlan): Chain | Promise<Chain> {
+  /**
+   * Returns a function that adds the plugins of the consumer and its groups to a plan's chain. Rejects if a
+   * lookup fails.
+   */
+  chainsForConsumer(view: View, consumer: Unchecked<ConsumerRow>): ChainOf | Promise<ChainOf> {
     // A plugin can create a synthetic consumer, whose id is not a UUID and would cause an error in Postgres.
-    if (!isUuid(consumer.id)) return plan.chain
+    if (!isUuid(consumer.id)) return ({ chain }) => chain
     const groups = this.groups.of(view, consumer)
     const consumerRows = view.many(pluginEntity, byConsumer, consumer.id)
     if (groups instanceof Promise || consumerRows instanceof Promise)
-      return Promise.all([groups, consumerRows]).then((rows) => this.#chainFor(plan, ...rows))
-    return this.#chainFor(plan, groups, consumerRows)
+      return Promise.all([groups, consumerRows]).then((rows) => (plan) => this.#chainFor(plan, ...rows))
+    return (plan) => this.#chainFor(plan, groups, consumerRows)
   }
 
   #chainFor(plan: RoutePlan, groups: readonly Row[], consumerRows: readonly Row[]): Chain {

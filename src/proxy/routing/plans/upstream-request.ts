@@ -16,15 +16,33 @@ export interface UpstreamPath {
  * @param servicePath  `path` of the service, if it has one
  */
 export function upstreamPath(match: RouteMatch, path: string, servicePath = '/'): UpstreamPath {
-  const stripped = isStripped(match.route) && match.path !== '/' ? match.path : ''
+  const stripped = prefixOf(match)
   return {
     path: encodePath(joinPath(servicePath, path, path.slice(stripped.length))),
     prefix: stripped === '' ? undefined : encodeHeaderValue(stripped),
   }
 }
 
-function isStripped(route: Route): boolean {
-  return route.strip_path !== false && !isForGrpc(route)
+/**
+ * Returns the prefix that the route strips, without a final slash, and the rest as the service receives it.
+ * Returns undefined if either is empty.
+ */
+export function strippedPath(match: RouteMatch): { prefix: string; rest: string } | undefined {
+  const { path } = match.request
+  const prefix = prefixOf(match)
+  if (prefix === '' || prefix === path) return undefined
+  return { prefix: prefix.replace(/\/$/, ''), rest: joinPath('/', path, path.slice(prefix.length)) }
+}
+
+/** True if the route strips part of a segment, as `/api` does when it forwards `/apiadmin` as `/admin`. */
+export function splitsSegment(match: RouteMatch): boolean {
+  const { path } = match.request
+  const end = match.path.length
+  return end > 1 && end < path.length && path[end] !== '/' && path[end - 1] !== '/' && prefixOf(match) !== ''
+}
+
+function prefixOf({ route, path }: RouteMatch): string {
+  return route.strip_path !== false && !isForGrpc(route) && path !== '/' ? path : ''
 }
 
 function joinPath(base: string, path: string, rawRest: string): string {

@@ -1,7 +1,7 @@
 // A list of routing candidates (candidate.ts), sorted best first. Most lists have one element, which is then
 // stored without an array. A long list is converted into a table.
 import { type Candidate, compareCandidates } from './candidate.ts'
-import type { RouteSearch } from './route-search.ts'
+import type { Search } from './route-search.ts'
 
 export type CandidateList = Candidate | readonly Candidate[] | CandidateTable
 
@@ -11,7 +11,7 @@ export interface CandidateTable {
   /** Only for a candidate that was inserted. */
   remove(candidate: Candidate): void
   /** Offers `search` every candidate that could match, and possibly some that cannot. */
-  search(search: RouteSearch): void
+  search(search: Search): void
   /** A candidate can be in several lists. */
   lists(): Iterable<CandidateList>
 }
@@ -52,7 +52,7 @@ export function withoutCandidate(list: CandidateList, candidate: Candidate): Can
   return list.length > 2 ? list.toSpliced(index, 1) : list[1 - index]
 }
 
-export function searchList(list: CandidateList, search: RouteSearch): void {
+export function searchList(list: CandidateList, search: Search): void {
   if (isArray(list)) {
     for (let i = 0; i < list.length; i++) if (search.offer(list[i] as Candidate)) return
   } else if (isTable(list)) list.search(search)

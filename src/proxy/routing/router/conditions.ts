@@ -1,6 +1,7 @@
 // Checks whether a request meets the conditions of a routing candidate (a route, or one path of a route).
+import { foldCase } from '../../../base/letter-case.ts'
 import { type Candidate, type FurtherConditions, hostsOf } from './candidate.ts'
-import { isExpressionMet } from './expression-evaluation.ts'
+import { isExpressionMet, isExpressionMetLoosely, type Quantifier } from './expression-evaluation.ts'
 import { isHeaderMet } from './header-condition.ts'
 import { isNameMatch, type NamePattern, parseNamePattern } from './name-pattern.ts'
 import type { RequestAttributes } from './request-attributes.ts'
@@ -14,11 +15,39 @@ export function isMet(candidate: Candidate, request: RequestAttributes): boolean
   if (methods && !methods.includes(request.method)) return false
   if (!further) return true
   return (
-    (!further.hosts || further.hosts.some((host) => isHostMet(host, request))) &&
-    isServerNameMet(further, request) &&
-    further.headers.every((condition) => isHeaderMet(condition, request.headers)) &&
+    areNamesAndHeadersMet(further, request) &&
     isRestOfPathMet(further, path, request) &&
     (!further.expression || isExpressionMet(further.expression, request))
+  )
+}
+
+/**
+ * Like `isMet`, but as Express and other frameworks match: regardless of the path's case and final slash, and
+ * with one value of a repeated header or parameter.
+ * @param request  its path starts with the candidate's, in any case
+ */
+export function isMetLoosely(
+  { methods, further }: Candidate,
+  request: RequestAttributes,
+  quantifier: Quantifier,
+): boolean {
+  if (methods && !methods.includes(request.method)) return false
+  if (!further) return true
+  const { regex, expression } = further
+  const folded = foldCase(request.path)
+  const paths = folded !== '/' && folded.endsWith('/') ? [folded, folded.slice(0, -1)] : [folded]
+  return (
+    areNamesAndHeadersMet(further, request) &&
+    (!regex || paths.some((path) => regex.matchesFolded(path))) &&
+    (!expression || isExpressionMetLoosely(expression, request, paths, quantifier))
+  )
+}
+
+function areNamesAndHeadersMet(further: FurtherConditions, request: RequestAttributes): boolean {
+  return (
+    (!further.hosts || further.hosts.some((host) => isHostMet(host, request))) &&
+    isServerNameMet(further, request) &&
+    further.headers.every((condition) => isHeaderMet(condition, request.headers))
   )
 }
 

@@ -1,8 +1,9 @@
 // Evaluates a route expression: whether a request or a connection meets it, and which part of a request's
 // path the expression matched.
+import { foldCase } from '../../../base/letter-case.ts'
 import type { Comparison, Expression, Test } from '../../../model/expression/expression.ts'
 import type { Captures } from '../../../model/regex/path-regex.ts'
-import { type ReadValues, type Value, valuesOf } from './expression-values.ts'
+import { type ReadValues, type Value, type Values, valuesOf } from './expression-values.ts'
 import type { RequestAttributes } from './request-attributes.ts'
 
 export interface ExpressionMatch {
@@ -11,18 +12,45 @@ export interface ExpressionMatch {
   readonly captures: Captures | undefined
 }
 
-interface Evaluation {
-  readonly read: ReadValues
-  /** Called for each value that passes a comparison. */
-  readonly onPass: ((comparison: Comparison, value: Value) => void) | undefined
-}
+/** A server may read any one value of a repeated header or parameter. This says which must match. */
+export type Quantifier = 'some' | 'every'
+
+/** @param isNegated  true within an odd number of `!` */
+type Decide = (comparison: Comparison, isNegated: boolean) => boolean
+
+/** Called for each value that passes a comparison. */
+type OnPass = (comparison: Comparison, value: Value) => void
 
 export function isExpressionMet(expression: Expression, request: RequestAttributes): boolean {
-  return isMetByValues(expression, (subject) => valuesOf(subject, request))
+  return evaluate(expression, (one) => evaluateComparison(one, valuesOf(one.subject, request)), false)
 }
 
 export function isMetByValues(expression: Expression, read: ReadValues): boolean {
-  return evaluate(expression, { read, onPass: undefined }, false)
+  return evaluate(expression, (one) => evaluateComparison(one, read(one.subject)), false)
+}
+
+/**
+ * See `isMetLoosely`.
+ * @param paths  the request's path in folded case, with and without its final slash
+ */
+export function isExpressionMetLoosely(
+  expression: Expression,
+  request: RequestAttributes,
+  paths: readonly string[],
+  quantifier: Quantifier,
+): boolean {
+  const decide: Decide = (comparison, isNegated) => {
+    const { subject, operator } = comparison
+    if (!subject.name.startsWith('http.path')) {
+      const isAny = comparison.isAny || (quantifier === 'some') !== isNegated
+      return evaluateComparison({ ...comparison, isAny }, valuesOf(subject, request))
+    }
+    return paths[operator === '!=' ? 'every' : 'some']((path) => {
+      const value = valuesOf(subject, { ...request, path })
+      return value !== undefined && compareFolded(value as Value, comparison)
+    })
+  }
+  return evaluate(expression, decide, false)
 }
 
 /**
@@ -42,42 +70,46 @@ export function expressionMatch(expression: Expression, request: RequestAttribut
     // characters from the start.
     path = (value as string).startsWith(text) ? request.path.slice(0, text.length) : ''
   }
-  evaluate(expression, { read: (subject) => valuesOf(subject, request), onPass }, false)
+  evaluate(expression, (one) => evaluateComparison(one, valuesOf(one.subject, request), onPass), false)
   return { path, captures }
 }
 
 const strippingOperators: readonly string[] = ['==', '^=', '=^', '~']
 
-/** @param isNegated  true within an odd number of `!` */
-function evaluate(expression: Expression, evaluation: Evaluation, isNegated: boolean): boolean {
+function evaluate(expression: Expression, decide: Decide, isNegated: boolean): boolean {
   switch (expression.kind) {
     case 'and':
-      return expression.parts.every((part) => evaluate(part, evaluation, isNegated))
+      return expression.parts.every((part) => evaluate(part, decide, isNegated))
     case 'or':
-      return expression.parts.some((part) => evaluate(part, evaluation, isNegated))
+      return expression.parts.some((part) => evaluate(part, decide, isNegated))
     case 'not':
-      return !evaluate(expression.part, evaluation, !isNegated)
+      return !evaluate(expression.part, decide, !isNegated)
     case 'comparison':
       // A regular expression that cannot be evaluated counts as matching, so that its route rejects the
       // request (fail closed). `!` must not undo that.
       if (isNegated && expression.operator === '~' && expression.operand.fault) return false
-      return evaluateComparison(expression, evaluation)
+      return decide(expression, isNegated)
   }
 }
 
 /** A field without a value fails every comparison, including `!=`. */
-function evaluateComparison(comparison: Comparison, evaluation: Evaluation): boolean {
-  const values = evaluation.read(comparison.subject)
-  if (typeof values !== 'object') return values !== undefined && passes(comparison, values, evaluation)
-  const isPassing = (value: Value) => passes(comparison, value, evaluation)
+function evaluateComparison(comparison: Comparison, values: Values, onPass?: OnPass): boolean {
+  if (typeof values !== 'object') return values !== undefined && passes(comparison, values, onPass)
+  const isPassing = (value: Value) => passes(comparison, value, onPass)
   return comparison.isAny ? values.some(isPassing) : values.length > 0 && values.every(isPassing)
 }
 
-function passes(comparison: Comparison, given: Value, { onPass }: Evaluation): boolean {
+function passes(comparison: Comparison, given: Value, onPass: OnPass | undefined): boolean {
   const value = comparison.isLower ? (given as string).toLowerCase() : given
   const hasPassed = compare(value, comparison)
   if (hasPassed) onPass?.(comparison, value)
   return hasPassed
+}
+
+function compareFolded(value: Value, test: Test): boolean {
+  if (test.operator === '~') return test.operand.matchesFolded(value as string)
+  const operand = typeof test.operand === 'string' ? foldCase(test.operand) : test.operand
+  return compare(value, { operator: test.operator, operand } as Test)
 }
 
 /** The parser has checked that the operator fits the type of the value. */

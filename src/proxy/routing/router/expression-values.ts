@@ -12,7 +12,7 @@ export type Value = string | number
  * Headers and parameters can have several values. A field that the request lacks is undefined, or an empty
  * list.
  */
-type Values = Value | readonly Value[] | undefined
+export type Values = Value | readonly Value[] | undefined
 
 export type ReadValues = (subject: Subject) => Values
 
@@ -33,9 +33,9 @@ export function valuesOf(subject: Subject, request: RequestAttributes): Values {
     case 'http.path.segments.len':
       return segmentsOf(request.path).length
     case 'http.headers':
-      return headerValues(request.headers, subject.key).map(decodeUtf8)
+      return noteRepeats(headerValues(request.headers, subject.key).map(decodeUtf8), request)
     case 'http.queries':
-      return parameterValues(request.query ?? '', subject.key)
+      return noteRepeats(parameterValues(request.query ?? '', subject.key), request)
     case 'net.protocol':
       return request.serverName === undefined ? 'http' : 'https'
     case 'tls.sni':
@@ -76,6 +76,11 @@ export function streamValuesOf(
     default:
       return undefined
   }
+}
+
+function noteRepeats(values: string[], request: RequestAttributes): string[] {
+  if (values.length > 1) request.hasRepeatedValues = true
+  return values
 }
 
 /** Only the last segment of a normalized path can be empty, and Kong does not count it. */

@@ -9,7 +9,7 @@ import {
   withoutCandidate,
 } from './candidate-list.ts'
 import { headerValues } from './header-condition.ts'
-import type { RouteSearch } from './route-search.ts'
+import type { Search } from './route-search.ts'
 import { ShardedMap } from './sharded-map.ts'
 import type { TableLimits } from './table-limits.ts'
 
@@ -62,7 +62,7 @@ export class HeaderTable implements CandidateTable {
     if (byValue.size === 0) this.#headers.splice(i, 1)
   }
 
-  search(search: RouteSearch): void {
+  search(search: Search): void {
     for (const { key, byValue } of this.#headers) {
       for (const value of headerValues(search.request.headers, key)) {
         const list = byValue.get(value.toLowerCase())

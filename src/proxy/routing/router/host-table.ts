@@ -9,7 +9,7 @@ import {
 } from './candidate-list.ts'
 import { type NamePattern, nameCharsMax } from './name-pattern.ts'
 import { PathTable } from './path-table.ts'
-import type { RouteSearch } from './route-search.ts'
+import type { Search } from './route-search.ts'
 import { ShardedMap } from './sharded-map.ts'
 import type { TableLimits } from './table-limits.ts'
 
@@ -52,7 +52,7 @@ export class HostTable {
    * All lists that fit the host have to be searched: a wildcard, or no host at all, can win over the exact
    * name.
    */
-  search(search: RouteSearch): void {
+  search(search: Search): void {
     const { hostName } = search.request
     if (hostName !== undefined) {
       const { exact, ending, beginning } = this.#lists
@@ -84,7 +84,7 @@ export class HostTable {
   }
 }
 
-function searchIn(lists: Lists, text: string, search: RouteSearch): void {
+function searchIn(lists: Lists, text: string, search: Search): void {
   const list = lists.get(text)
   if (list) searchList(list, search)
 }

@@ -1,6 +1,7 @@
 // An index of many routing candidates (candidate.ts) of one host, keyed by path prefix. The request's path is
 // hashed once, character by character. At each length that some candidate's prefix has, the hash so far is
-// looked up.
+// looked up. The hash ignores case, so that a search also finds the prefixes that differ only in case.
+import { foldCode } from '../../../base/letter-case.ts'
 import type { Candidate } from './candidate.ts'
 import {
   type CandidateList,
@@ -11,7 +12,7 @@ import {
   withoutCandidate,
 } from './candidate-list.ts'
 import { HeaderTable } from './header-table.ts'
-import type { RouteSearch } from './route-search.ts'
+import type { Search } from './route-search.ts'
 import { mixHash, ShardedMap } from './sharded-map.ts'
 import type { TableLimits } from './table-limits.ts'
 
@@ -54,7 +55,7 @@ export class PathTable implements CandidateTable {
     else this.#lists.delete(hash)
   }
 
-  search(search: RouteSearch): void {
+  search(search: Search): void {
     const { path } = search.request
     const lengths = this.#lengths
     const last = Math.min(path.length, lengths.length - 1)
@@ -64,7 +65,7 @@ export class PathTable implements CandidateTable {
         const list = this.#lists.get(hash)
         if (list) searchList(list, search)
       }
-      hash = mixHash(hash, path.charCodeAt(i))
+      if (i < last) hash = mixHash(hash, foldCode(path.charCodeAt(i)))
     }
   }
 
@@ -75,6 +76,6 @@ export class PathTable implements CandidateTable {
 
 function hashOf(path: string): number {
   let hash = 0
-  for (let i = 0; i < path.length; i++) hash = mixHash(hash, path.charCodeAt(i))
+  for (let i = 0; i < path.length; i++) hash = mixHash(hash, foldCode(path.charCodeAt(i)))
   return hash
 }

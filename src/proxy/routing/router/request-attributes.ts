@@ -25,6 +25,8 @@ export interface RequestAttributes {
   /** Only expressions use IP addresses, so those are computed on demand. */
   readonly peer: Peer & Pick<IncomingRequest, 'connection'>
   readonly clientAddress: ClientAddress
+  /** Set once an expression has read a header or a query parameter that has several values. */
+  hasRepeatedValues?: boolean
 }
 
 /** The addresses and server name by which stream routes match a connection or a UDP session. */

@@ -7,21 +7,23 @@
 //
 // The tables only narrow the choice. The search compares priorities and checks the conditions
 // (route-search.ts).
+import { startsWithInAnyCase } from '../../../base/letter-case.ts'
 import type { Captures } from '../../../model/regex/path-regex.ts'
 import type { Exactness } from '../../pipeline/match.ts'
-import { type Candidate, candidatesOf } from './candidate.ts'
+import { type Candidate, candidatesOf, compareCandidates } from './candidate.ts'
 import { forEachCandidate } from './candidate-list.ts'
 import { matchedHost } from './conditions.ts'
 import { expressionMatch } from './expression-evaluation.ts'
 import { HostTable } from './host-table.ts'
 import type { RequestAttributes } from './request-attributes.ts'
-import { comparesServerName, type Route } from './route.ts'
+import { capitals, comparesServerName, hasCapitals, hasPatterns, type Route } from './route.ts'
 import { type IsServed, RouteSearch } from './route-search.ts'
 import { ShardedMap } from './sharded-map.ts'
 import { StreamIndex } from './stream-index.ts'
 import { type TableLimits, tableLimits } from './table-limits.ts'
 
 export interface RouteMatch {
+  readonly request: RequestAttributes
   readonly candidate: Candidate
   readonly route: Route
   /**
@@ -51,6 +53,8 @@ export class RouteIndex {
   readonly #routes: ShardedMap<string, Route>
   readonly #table: HostTable
   #withServerNames = 0
+  #withCapitals = 0
+  #withPatterns = 0
 
   constructor({ isServed = () => true, limits = tableLimits }: RouteIndexOptions = {}) {
     this.#isServed = isServed
@@ -79,7 +83,7 @@ export class RouteIndex {
   insert(route: Route): void {
     this.remove(route.id)
     this.#routes.set(route.id, route)
-    if (comparesServerName(route)) this.#withServerNames++
+    this.#count(route, 1)
     this.streams.insert(route)
     for (const candidate of candidatesOf(route)) this.#table.insert(candidate)
   }
@@ -88,7 +92,7 @@ export class RouteIndex {
     const route = this.#routes.get(id)
     if (!route) return
     this.#routes.delete(id)
-    if (comparesServerName(route)) this.#withServerNames--
+    this.#count(route, -1)
     this.streams.remove(route)
     for (const candidate of candidatesOf(route)) this.#table.remove(candidate)
   }
@@ -109,6 +113,41 @@ export class RouteIndex {
     this.#table.search(search)
     return search.best ? matchOf(search.best, request) : null
   }
+
+  /**
+   * False if `isMetLoosely` agrees with `isMet` for all routes.
+   * @param request  has been matched
+   */
+  mayMatchLoosely({ path, hasRepeatedValues }: RequestAttributes): boolean {
+    if (hasRepeatedValues || this.#withCapitals > 0) return true
+    return (this.#withPatterns > 0 && path.endsWith('/')) || capitals.test(path)
+  }
+
+  /**
+   * Returns the candidates for the request's host with whose prefix its path starts, in any case. They are
+   * sorted best first.
+   * @param limit  returns only those that win over this one
+   */
+  candidatesFor(request: RequestAttributes, limit?: Candidate): Candidate[] {
+    const candidates: Candidate[] = []
+    const offer = (candidate: Candidate) => {
+      if (limit && compareCandidates(limit, candidate) <= 0) return true
+      if (
+        startsWithInAnyCase(request.path, candidate.path) &&
+        this.#isServed(candidate.route, candidate.plan)
+      )
+        candidates.push(candidate)
+      return false
+    }
+    this.#table.search({ request, offer })
+    return candidates.length > 1 ? candidates.sort(compareCandidates) : candidates
+  }
+
+  #count(route: Route, change: number): void {
+    if (comparesServerName(route)) this.#withServerNames += change
+    if (hasCapitals(route)) this.#withCapitals += change
+    if (hasPatterns(route)) this.#withPatterns += change
+  }
 }
 
 function matchOf(candidate: Candidate, request: RequestAttributes): RouteMatch {
@@ -116,9 +155,9 @@ function matchOf(candidate: Candidate, request: RequestAttributes): RouteMatch {
   const host = matchedHost(route, request)
   if (further?.expression) {
     const { path, captures } = expressionMatch(further.expression, request)
-    return { candidate, route, host, path, isRegex: false, captures }
+    return { request, candidate, route, host, path, isRegex: false, captures }
   }
   const regex = further?.regex?.match(request.path)
-  if (!regex) return { candidate, route, host, path, isRegex: false, captures: undefined }
-  return { candidate, route, host, path: regex.text, isRegex: true, captures: regex.captures }
+  if (!regex) return { request, candidate, route, host, path, isRegex: false, captures: undefined }
+  return { request, candidate, route, host, path: regex.text, isRegex: true, captures: regex.captures }
 }

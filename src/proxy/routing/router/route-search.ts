@@ -11,6 +11,9 @@ import type { Route } from './route.ts'
 /** @param plan  the route's cached plan, if any; it may be stale */
 export type IsServed = (route: Route, plan?: CachedPlan) => boolean
 
+/** What the tables need of a search. */
+export type Search = Pick<RouteSearch, 'request' | 'offer'>
+
 export class RouteSearch {
   readonly request: RequestAttributes
   readonly #isServed: IsServed

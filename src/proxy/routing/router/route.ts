@@ -19,6 +19,18 @@ export function comparesServerName({ snis, expression }: Route): boolean {
   return Boolean(snis?.length || expression?.includes('tls.sni'))
 }
 
+/** True if the route has a regular expression or an expression, which can require a path to end. */
+export function hasPatterns({ paths, expression }: Route): boolean {
+  return Boolean(expression || paths?.some((path) => path.startsWith('~')))
+}
+
+/** Matches letters that may be capitals, and their escapes in a regular expression. */
+export const capitals = /[A-Z\u0080-\uffff]|\\[xu]|:upper:/
+
+export function hasCapitals({ paths, expression }: Route): boolean {
+  return capitals.test(expression ?? paths?.join() ?? '')
+}
+
 export function isForGrpc({ protocols }: Route): boolean {
   return protocols?.some((one) => one.startsWith('grpc')) ?? false
 }

@@ -147,6 +147,7 @@ function routingOfBoth(expectsRoutes = false, portMaps: readonly string[] = []) 
     tables,
     kong08,
     chains,
+    addressesOf: async () => [],
     peerTrust: undefined,
     random: systemRandom,
     headers: gatewayHeaders('troop/1', { portMaps }),

@@ -1,0 +1,195 @@
+// Keeps a request from reaching a guarded page through a route that lacks the guard. A guard is a plugin that
+// can reject a request.
+//
+// The router compares paths exactly, and many servers do not: Tomcat serves `/;/admin` as `/admin`, and
+// Express does so with `/Admin/`. A request is rejected if such a reading selects a "rival": a route to the
+// same server with a guard that the matched route lacks, or has with another configuration.
+import { isDeepStrictEqual } from 'node:util'
+import { foldCase } from '../../base/letter-case.ts'
+import { memoize } from '../../base/memoize.ts'
+import { type Address, canonicalHost } from '../../base/net/address.ts'
+import { declaredRole, isSecurityRole } from '../../model/plugin-traits.ts'
+import { traitsKey } from '../../plugins/api/shipped.ts'
+import { PathAmbiguous } from '../http/errors.ts'
+import type { UpstreamUrl } from '../http/upstream.ts'
+import { readingsOf } from '../pipeline/path-readings.ts'
+import type { Chain, PluginChains, PluginStep } from '../pipeline/plugin-chains.ts'
+import type { ChainOf, RoutePlan } from './plans/route-plan.ts'
+import type { RoutePlans } from './plans/route-plans.ts'
+import type { RouteTables } from './plans/route-tables.ts'
+import { splitsSegment, strippedPath } from './plans/upstream-request.ts'
+import type { Candidate } from './router/candidate.ts'
+import { isMet, isMetLoosely } from './router/conditions.ts'
+import type { RequestAttributes } from './router/request-attributes.ts'
+import type { RouteMatch } from './router/route-index.ts'
+
+export interface GuardCheckOptions {
+  readonly tables: RouteTables
+  readonly chains: PluginChains
+  /** Returns the addresses that a service's requests can go to, or none if they are unknown. */
+  readonly addressesOf: (service: UpstreamUrl) => Promise<readonly Address[]>
+}
+
+/** A route with a guard that the matched route lacks. It is a rival if it has the same server. */
+interface GuardedRoute {
+  readonly plan: RoutePlan
+  readonly guard: string
+}
+
+/** Matches the normalized paths that can have other readings. */
+const hasReadings = /[;%\\]/
+
+export class GuardCheck {
+  readonly #options: GuardCheckOptions
+  readonly #plans: RoutePlans
+  /** The revision of the tables for which `#hasScopedGuards` was computed. */
+  #revision = -1
+  #hasScopedGuards = false
+
+  constructor(options: GuardCheckOptions, plans: RoutePlans) {
+    this.#options = options
+    this.#plans = plans
+  }
+
+  /**
+   * Returns undefined if the request can proceed. Otherwise, the promise rejects with `PathAmbiguous` if the
+   * request has a rival.
+   * @param chainOf  for a consumer with plugins of its own. Default: the plugins for all callers
+   * @throws {PathAmbiguous} if the path has too many readings to check
+   */
+  verify(found: RouteMatch, chainOf?: ChainOf): Promise<void> | undefined {
+    const guarded = this.findGuarded(found, chainOf)
+    return guarded && this.#rejectRivals(found, guarded)
+  }
+
+  /** Returns the guarded routes that the readings of a request select, if there are any. */
+  findGuarded(found: RouteMatch, chainOf?: ChainOf): GuardedRoute[] | undefined {
+    if (!chainOf && !this.#guardsDiffer()) return undefined
+    const { routes } = this.#options.tables
+    const { request, candidate } = found
+    const paths = hasReadings.test(request.path) || splitsSegment(found) ? otherPathsOf(found) : undefined
+    if (!paths && !routes.mayMatchLoosely(request)) return undefined
+
+    // An expression with a negation can cease to match. Any other route keeps winning over lower ones.
+    const contenders = routes.candidatesFor(request, candidate.further?.expression ? undefined : candidate)
+    const guarded = this.#selectGuarded(found, request, contenders, chainOf)
+    for (const path of paths ?? []) {
+      const reading = { ...request, path }
+      guarded.push(...this.#selectGuarded(found, reading, routes.candidatesFor(reading), chainOf))
+    }
+    return guarded.length > 0 ? guarded : undefined
+  }
+
+  /** False if no route or service has a guard of its own, so that all routes have the same guards. */
+  #guardsDiffer(): boolean {
+    const { tables, chains } = this.#options
+    if (this.#revision !== tables.revision) {
+      this.#revision = tables.revision
+      this.#hasScopedGuards = tables.plugins.scopedNames().some((name) => {
+        const traits = chains.pluginNamed(name)?.[traitsKey]
+        return typeof traits?.role === 'function' || isSecurityRole(declaredRole(traits, {}))
+      })
+    }
+    return this.#hasScopedGuards
+  }
+
+  /**
+   * Matches one reading exactly, and then loosely. Each match ends at the request's own route, or at another
+   * route that sends the reading to the same URL without further guards. A route that sends it elsewhere does
+   * not show that the page is public.
+   * @param candidates  those that can match `reading`, best first
+   */
+  #selectGuarded(
+    found: RouteMatch,
+    reading: RequestAttributes,
+    candidates: readonly Candidate[],
+    chainOf: ChainOf = ({ chain }) => chain,
+  ): GuardedRoute[] {
+    const own = this.#plans.planOf(found.candidate)
+    const guardOf = (candidate: Candidate) =>
+      missingGuards(chainOf(own))(chainOf(this.#plans.planOf(candidate)))[0]
+    // Guards are compared first, since that is much faster than a regular expression.
+    if (!candidates.some(guardOf)) return []
+
+    const matchesExactly = (candidate: Candidate) => isMet(candidate, reading)
+    const matchesLoosely = (candidate: Candidate) =>
+      !differsOnlyInCase(candidate, found.candidate) &&
+      isMetLoosely(candidate, reading, guardOf(candidate) ? 'some' : 'every')
+    const guarded: GuardedRoute[] = []
+    for (const matches of reading === found.request ? [matchesLoosely] : [matchesExactly, matchesLoosely]) {
+      for (const candidate of candidates.values().filter(matches)) {
+        const [plan, guard] = [this.#plans.planOf(candidate), guardOf(candidate)]
+        if (guard) guarded.push({ plan, guard })
+        else if (hasSameUrl(plan, own)) break
+      }
+    }
+    return guarded
+  }
+
+  async #rejectRivals(found: RouteMatch, guarded: readonly GuardedRoute[]): Promise<void> {
+    const own = this.#plans.planOf(found.candidate)
+    for (const { plan, guard } of guarded) {
+      if (!(await this.#mayShareServer(own.upstream, plan.upstream))) continue
+      const route = String(plan.route?.name ?? plan.route?.id)
+      throw new PathAmbiguous(found.request.path, { route, guard })
+    }
+  }
+
+  async #mayShareServer(own: UpstreamUrl | undefined, other: UpstreamUrl | undefined): Promise<boolean> {
+    // A guarded route without a service blocks a path, whichever server has it.
+    if (!own || !other) return !other
+    if (serverOf(own) === serverOf(other)) return true
+    const { addressesOf } = this.#options
+    const [ours, theirs] = await Promise.all([addressesOf(own), addressesOf(other)])
+    if (ours.length === 0 || theirs.length === 0) return true
+    return !new Set(ours.map(serverOf)).isDisjointFrom(new Set(theirs.map(serverOf)))
+  }
+}
+
+/**
+ * Returns the other paths that the service can take the request for. A service that receives a stripped path
+ * reads only the rest, which always begins a new segment, and from which `..` cannot climb into the prefix.
+ * @throws {PathAmbiguous} if there are too many
+ */
+function otherPathsOf(found: RouteMatch): Set<string> {
+  const { path } = found.request
+  const readAll = (part: string) => {
+    const readings = readingsOf(part)
+    if (!readings) throw new PathAmbiguous(path, 'match')
+    return readings
+  }
+  const paths = new Set(readAll(path))
+  const stripped = strippedPath(found)
+  if (stripped) for (const rest of readAll(stripped.rest)) paths.add(stripped.prefix + rest)
+  paths.delete(path)
+  return paths
+}
+
+/** Returns the names of the guards in `other` that `own` lacks. */
+const missingGuards = memoize((own: Chain) =>
+  memoize((other: Chain): readonly string[] => {
+    // A route that cannot run rejects all of its requests.
+    if (own.unusable) return []
+    if (other.unusable) return ['plugins']
+    const isShared = ({ row }: PluginStep) =>
+      own.steps.some((step) => step.row.name === row.name && isDeepStrictEqual(step.row.config, row.config))
+    return other.steps
+      .filter((step) => isSecurityRole(declaredRole(step.plugin[traitsKey], step.config)) && !isShared(step))
+      .map(({ plugin }) => plugin.name)
+  }),
+)
+
+/** Routes for both `/Admin` and `/admin` declare that the server tells them apart. */
+function differsOnlyInCase(one: Candidate, other: Candidate): boolean {
+  const hasPattern = [one, other].some(({ further }) => further?.regex ?? further?.expression)
+  return !hasPattern && one.path !== other.path && foldCase(one.path) === foldCase(other.path)
+}
+
+function hasSameUrl({ upstream: one }: RoutePlan, { upstream: other }: RoutePlan): boolean {
+  return one?.authority === other?.authority && one?.path === other?.path
+}
+
+/** The default ports of HTTP and HTTPS lead to the same server. */
+function serverOf({ host, port }: Address): string {
+  return `${canonicalHost(host)} ${port === 443 ? 80 : port}`
+}
