@@ -27,7 +27,7 @@ jobs:
           - release machine
           - release kubelet
           - release browser identity guides
-          - release languages frameworks plugin-servers functions ai tracing monitoring storage node-24.9 node-26
+          - release languages frameworks paths plugin-servers functions ai tracing monitoring storage node-24.9 node-26
           - release upgrades postgres keys
           - release transparency redis config-files commands data-planes
           - release outages autoscaling zones

@@ -54,6 +54,7 @@ export const dependencies = {
   dnsmasq: { provides: ['dnsmasq'], packages: ['dnsmasq-base'] },
   'docker-compose': conda('docker-compose', 'docker-compose'),
   'docker-registry': debian('docker-registry', 'skopeo'),
+  express: { provides: [], install: 'install_express' },
   gcc: { provides: ['gcc'], packages: ['gcc', 'libc6-dev'] },
   frameworks: pip(
     'install_frameworks',
@@ -110,6 +111,7 @@ export const dependencies = {
   spin: debian('spin'),
   spring: { provides: ['java'], packages: jdk, install: 'install_spring' },
   strace: debian('strace'),
+  tomcat: { provides: ['java'], packages: jdk, install: 'install_tomcat' },
   tusd: goModule('tusd'),
   vault: conda('vault=2.0.1', 'vault'),
   webdav: goModule('webdav'),

@@ -175,6 +175,17 @@ const parts: Readonly<Record<string, Part>> = {
     needs: ['chromium-headless-shell', 'frameworks', 'spring'],
     files: ['clients/frameworks/*'],
   },
+  // Generated paths for Tomcat and Express, which read paths in other ways than the router.
+  paths: {
+    sources: [
+      'src/base/{http/request-path,letter-case}.ts',
+      'src/model/{expression,regex}',
+      'src/proxy/{pipeline/path-readings.ts,routing}',
+      'test/clients/programs/path-servers',
+    ],
+    needs: ['express', 'tomcat'],
+    files: ['clients/guarded-paths'],
+  },
   // Security plugins written with Kong's Go, Python and JavaScript PDKs, and their guide. `.ci/run` uses a
   // mock server.
   'plugin-servers': {
