@@ -5,8 +5,8 @@
 // `isReadAs` covers these readings, none of which may select another route. `readingsOf` adds those of a
 // servlet container. Ordinary paths have these too, so they only matter for guards and a service's path.
 
-/** Matches every path that is not plain. `strip_path` can turn `/api..;` into the segment `..;`. */
-const special = /[%\\]|\/[/.]|\.\.;/
+/** Matches every path that is not plain. */
+const special = /[%\\]|\/[/.]/
 
 /** True if the path has no escapes, and no empty or dot segments. */
 export function isPlainPath(path: string): boolean {
@@ -87,10 +87,13 @@ const servletSteps: readonly ((path: string) => string)[] = [
   (path) => path.replace(/;[^/]*/g, ''),
   mergeSlashes,
   removeDotSegments,
+  // Unlike RFC 3986, a servlet container reads `/a/b/..` as `/a`.
+  (path) => (/\/\.\.?$/.test(path) ? removeDotSegments(path).replace(/(?<=.)\/$/, '') : path),
 ]
 
 /** Like `charsMax`. An ordinary path with parameters and escapes has a dozen readings, and can be long. */
 const servletCharsMax = 131_072
+const servletReadingsMax = 500
 
 /**
  * Returns `path` and all of its readings, or undefined if there are too many. The readings of a normalized
@@ -101,7 +104,7 @@ export function readingsOf(path: string): string[] | undefined {
   const readings = new Set([path])
   for (const reading of readings) {
     chars += reading.length
-    if (chars > servletCharsMax) return undefined
+    if (chars > servletCharsMax || readings.size > servletReadingsMax) return undefined
     for (const step of servletSteps) readings.add(step(reading))
   }
   return [...readings]

@@ -21,6 +21,7 @@ import { splitsSegment, strippedPath } from './plans/upstream-request.ts'
 import type { Candidate } from './router/candidate.ts'
 import { isMet, isMetLoosely } from './router/conditions.ts'
 import type { RequestAttributes } from './router/request-attributes.ts'
+import { hasNegation } from './router/route.ts'
 import type { RouteMatch } from './router/route-index.ts'
 
 export interface GuardCheckOptions {
@@ -68,10 +69,9 @@ export class GuardCheck {
     const { routes } = this.#options.tables
     const { request, candidate } = found
     const paths = hasReadings.test(request.path) || splitsSegment(found) ? otherPathsOf(found) : undefined
-    if (!paths && !routes.mayMatchLoosely(request)) return undefined
+    if (!paths && !found.isCloseCall) return undefined
 
-    // An expression with a negation can cease to match. Any other route keeps winning over lower ones.
-    const contenders = routes.candidatesFor(request, candidate.further?.expression ? undefined : candidate)
+    const contenders = routes.candidatesFor(request, hasNegation(found.route) ? undefined : candidate)
     const guarded = this.#selectGuarded(found, request, contenders, chainOf)
     for (const path of paths ?? []) {
       const reading = { ...request, path }

@@ -27,7 +27,7 @@ import { GuardCheck, type GuardCheckOptions } from './guard-check.ts'
 import { MatchedRoute, ProvisionalMatch, RejectedMatch } from './matched-route.ts'
 import type { RoutePlan } from './plans/route-plan.ts'
 import { RoutePlans } from './plans/route-plans.ts'
-import { upstreamPath } from './plans/upstream-request.ts'
+import { splitsSegment, upstreamPath } from './plans/upstream-request.ts'
 import { protocolResponse } from './protocol-response.ts'
 import { type Comparison, compareRoutes } from './route-comparison.ts'
 import { hostAttributes, type RequestAttributes } from './router/request-attributes.ts'
@@ -87,10 +87,9 @@ export class RouteRouting implements Routing {
     if (path !== undefined && this.#isMisdirected(request, path, found, kong08))
       return this.#misdirected(request, path)
     const subject = found?.route ?? kong08?.subject
-    if (subject && !isPlainPath(request.target.path)) {
-      this.#requireUnambiguous(request, subject)
-      if (found) this.#requireBelowService(request, found, path as string)
-    }
+    const isPlain = isPlainPath(request.target.path)
+    if (subject && !isPlain) this.#requireUnambiguous(request, subject)
+    if (found && (!isPlain || splitsSegment(found))) this.#requireBelowService(request, found, path as string)
     return found || !kong08 ? this.#matchOf(request, path, found) : kong08
   }
 

@@ -1,6 +1,8 @@
 // Requests that a server can read as those of a guarded route. test/clients/guarded-paths.test.ts sends such
 // paths to Tomcat and Express.
+import { posix } from 'node:path'
 import { expect } from 'chai'
+import fc from 'fast-check'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
@@ -13,6 +15,7 @@ import { detailOf } from '../../../src/reports/request-failure.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { DnsServer } from '../../support/network/dns-server.ts'
+import { itHolds } from '../../support/property.ts'
 import { targetRows, upstreamRow } from '../../support/proxy/balanced.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { route as routeModel } from '../../support/proxy/models.ts'
@@ -72,7 +75,12 @@ describe('a request that a server can read in another way', () => {
       open('/public/')
       await expectStatuses({
         200: ['/public/cart;jsessionid=1A2B', '/public/cars;color=red/list', '/public/;/a', '/public/A'],
-        400: ['/public/..;/admin/users', '/public/;/..;/admin/users', '/public/%3Bx/..%2Fadmin'],
+        400: [
+          '/public/..;/admin/users',
+          '/public/;/..;/admin/users',
+          '/public/%3Bx/..%2Fadmin',
+          '/public/a/..;',
+        ],
         401: ['/admin/users', '/PUBLIC/a'],
       })
     })
@@ -340,6 +348,42 @@ describe('a request that a server can read in another way', () => {
       const { groups } = await findingsOf(gateway.gateway, 1)
       expect(groups.map(({ kind, after }) => [kind, after.status])).to.deep.equal([['refused', 400]])
     })
+  })
+
+  itHolds('is never served if its canonical path needs a key, for random routes', 100, async (numRuns) => {
+    await start()
+    const patterns = ['~/a/b$', '~/[^/]+/b', '~/b/.+']
+    const expressions = ['http.path == "/b"', '!(http.path ^= "/a/")', 'http.path.segments.1 == "a"']
+    const matches = ['/a', '/a/', '/a/b', '/b', '/b/a', '/ab', ...patterns, ...expressions]
+    const routes = fc.uniqueArray(fc.tuple(fc.constantFrom(...matches), fc.boolean()), {
+      selector: ([match]) => match,
+      minLength: 2,
+      maxLength: 12,
+    })
+    const segment = fc.constantFrom('a', 'b', 'A', 'B', 'aB', 'a;x', 'B;', ';', '..;')
+    const path = fc.array(segment, { minLength: 1, maxLength: 4 }).map((all) => `/${all.join('/')}`)
+    const somePaths = fc.array(path, { minLength: 5, maxLength: 5 })
+    const readers = [
+      (path: string) => posix.normalize(path.replace(/;[^/]*/g, '')),
+      (path: string) => path.toLowerCase(),
+    ]
+    let sites = 0
+    const property = fc.asyncProperty(routes, somePaths, async (routes, paths) => {
+      const host = `site-${sites++}`
+      for (const [match, isGuarded] of [['/', false] as const, ...routes]) {
+        const fields = expressions.includes(match)
+          ? { expression: `http.host == "${host}" && ${match}` }
+          : { hosts: [host], paths: [match] }
+        await (isGuarded ? guarded(fields) : open(fields))
+      }
+      const statusOf = async (path: string) =>
+        (await protocol.ask(gateway, path, { headers: ['Host', host] })).status
+      for (const path of paths) {
+        if ((await statusOf(path)) !== 200) continue
+        for (const read of readers) expect(await statusOf(read(path)), path).not.to.equal(401)
+      }
+    })
+    await fc.assert(property, { numRuns, seed: 1 })
   })
 
   it('tells the operator, but not the client, which guard was at stake', async () => {

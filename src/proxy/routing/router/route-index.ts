@@ -16,7 +16,7 @@ import { matchedHost } from './conditions.ts'
 import { expressionMatch } from './expression-evaluation.ts'
 import { HostTable } from './host-table.ts'
 import type { RequestAttributes } from './request-attributes.ts'
-import { capitals, comparesServerName, hasCapitals, hasPatterns, type Route } from './route.ts'
+import { capitals, comparesServerName, hasCapitals, hasNegation, type Route } from './route.ts'
 import { type IsServed, RouteSearch } from './route-search.ts'
 import { ShardedMap } from './sharded-map.ts'
 import { StreamIndex } from './stream-index.ts'
@@ -35,6 +35,8 @@ export interface RouteMatch {
   readonly isRegex: boolean
   /** Groups of the regular expression, if it has any. */
   readonly captures: Captures | undefined
+  /** False if `isMetLoosely` is certain to select the same route. */
+  readonly isCloseCall: boolean
 }
 
 export interface RouteIndexOptions {
@@ -54,7 +56,6 @@ export class RouteIndex {
   readonly #table: HostTable
   #withServerNames = 0
   #withCapitals = 0
-  #withPatterns = 0
 
   constructor({ isServed = () => true, limits = tableLimits }: RouteIndexOptions = {}) {
     this.#isServed = isServed
@@ -111,16 +112,14 @@ export class RouteIndex {
   match(request: RequestAttributes, kong08?: Exactness): RouteMatch | null {
     const search = new RouteSearch(request, this.#isServed, kong08)
     this.#table.search(search)
-    return search.best ? matchOf(search.best, request) : null
+    const { best, hasNearMiss } = search
+    if (!best) return null
+    return matchOf(best, request, (hasNearMiss || hasNegation(best.route)) && this.#hasLooseForms(request))
   }
 
-  /**
-   * False if `isMetLoosely` agrees with `isMet` for all routes.
-   * @param request  has been matched
-   */
-  mayMatchLoosely({ path, hasRepeatedValues }: RequestAttributes): boolean {
-    if (hasRepeatedValues || this.#withCapitals > 0) return true
-    return (this.#withPatterns > 0 && path.endsWith('/')) || capitals.test(path)
+  /** False if case, a final slash and repeated values cannot matter to any route. */
+  #hasLooseForms({ path, hasRepeatedValues }: RequestAttributes): boolean {
+    return hasRepeatedValues || this.#withCapitals > 0 || path.endsWith('/') || capitals.test(path)
   }
 
   /**
@@ -146,18 +145,27 @@ export class RouteIndex {
   #count(route: Route, change: number): void {
     if (comparesServerName(route)) this.#withServerNames += change
     if (hasCapitals(route)) this.#withCapitals += change
-    if (hasPatterns(route)) this.#withPatterns += change
   }
 }
 
-function matchOf(candidate: Candidate, request: RequestAttributes): RouteMatch {
+function matchOf(candidate: Candidate, request: RequestAttributes, isCloseCall: boolean): RouteMatch {
   const { route, path, further } = candidate
   const host = matchedHost(route, request)
   if (further?.expression) {
     const { path, captures } = expressionMatch(further.expression, request)
-    return { request, candidate, route, host, path, isRegex: false, captures }
+    return { request, candidate, route, host, path, isRegex: false, captures, isCloseCall }
   }
   const regex = further?.regex?.match(request.path)
-  if (!regex) return { request, candidate, route, host, path, isRegex: false, captures: undefined }
-  return { request, candidate, route, host, path: regex.text, isRegex: true, captures: regex.captures }
+  if (!regex)
+    return { request, candidate, route, host, path, isRegex: false, captures: undefined, isCloseCall }
+  return {
+    request,
+    candidate,
+    route,
+    host,
+    path: regex.text,
+    isRegex: true,
+    captures: regex.captures,
+    isCloseCall,
+  }
 }

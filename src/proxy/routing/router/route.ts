@@ -19,9 +19,9 @@ export function comparesServerName({ snis, expression }: Route): boolean {
   return Boolean(snis?.length || expression?.includes('tls.sni'))
 }
 
-/** True if the route has a regular expression or an expression, which can require a path to end. */
-export function hasPatterns({ paths, expression }: Route): boolean {
-  return Boolean(expression || paths?.some((path) => path.startsWith('~')))
+/** Only a route with `!` or `!=` can match a request exactly, but not loosely. */
+export function hasNegation({ expression }: Route): boolean {
+  return expression?.includes('!') ?? false
 }
 
 /** Matches letters that may be capitals, and their escapes in a regular expression. */
