@@ -71,8 +71,9 @@ export class AccessPhase {
       this.#generalChain = chain
       this.#steps = chain.steps
       if (chain.secrets) noteSecrets(this.#request, chain.secrets)
-      if (chain.unusable && !this.#presetResponse) throw chain.unusable
-      return this.#rewrite(0)
+      if (this.#presetResponse) return this.#rewrite(0)
+      if (chain.unusable) throw chain.unusable
+      return this.#match.verify?.()?.then(() => this.#rewrite(0)) ?? this.#rewrite(0)
     })
   }
 

@@ -124,20 +124,19 @@ export class MatchedRoute implements Match {
   }
 
   /** If the router itself responds to the request, only global plugins run. */
-  plugins(): Chain | Promise<Chain> {
-    return this.answer ? this.#plans.planOf(undefined).chain : this.#verified(this.#plan.chain)
+  plugins(): Chain {
+    return this.answer ? this.#plans.planOf(undefined).chain : this.#plan.chain
   }
 
   consumerPlugins(view: View, consumer: Unchecked<ConsumerRow>): Chain | Promise<Chain> {
     return andThen(this.#plans.chainsForConsumer(view, consumer), (chainOf) => {
       const chain = chainOf(this.#plan)
-      return chain === this.#plan.chain ? chain : this.#verified(chain, chainOf)
+      return chain === this.#plan.chain ? chain : (this.verify(chainOf)?.then(() => chain) ?? chain)
     })
   }
 
-  #verified(chain: Chain, chainOf?: ChainOf): Chain | Promise<Chain> {
-    const verdict = this.#found && this.#guards?.verify(this.#found, chainOf)
-    return verdict ? verdict.then(() => chain) : chain
+  verify(chainOf?: ChainOf): Promise<void> | undefined {
+    return this.#found ? this.#guards?.verify(this.#found, chainOf) : undefined
   }
 
   open(

@@ -12,6 +12,7 @@ import { HealthMonitor } from '../../../src/proxy/balancing/health-monitor.ts'
 import { HostResolver } from '../../../src/proxy/outbound/host-resolver.ts'
 import { requestToExplain } from '../../../src/reports/request-explanation.ts'
 import { detailOf } from '../../../src/reports/request-failure.ts'
+import { recorderName } from '../../../src/testing/in-process-proxy.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { DnsServer } from '../../support/network/dns-server.ts'
@@ -390,7 +391,9 @@ describe('a request that a server can read in another way', () => {
     await start()
     open({ name: 'site', paths: ['/'] })
     await guarded({ name: 'staff', paths: ['/admin'] })
+    gateway.add('plugins', { name: recorderName, config: {} })
     expect((await protocol.ask(gateway, '/Admin')).body).not.to.match(/staff|key-auth/)
+    expect((await gateway.record()).response).to.include({ status: 400 })
 
     const [record] = await retryUntil(
       () => gateway.refusals.take(),
