@@ -11,6 +11,12 @@ export function foldCode(code: number): number {
   return upper.length === 1 ? upper.toLowerCase().charCodeAt(0) : code
 }
 
+/** Like `startsWithInAnyCase`, but also true if `path` only lacks the final slash of `prefix`. */
+export function nearlyStartsWith(path: string, prefix: string): boolean {
+  const lacksSlash = prefix.length === path.length + 1 && prefix.endsWith('/')
+  return lacksSlash ? startsWithInAnyCase(prefix, path) : startsWithInAnyCase(path, prefix)
+}
+
 export function startsWithInAnyCase(text: string, prefix: string): boolean {
   if (text.length < prefix.length) return false
   // The prefixes that are compared with one text tend to differ at their ends.

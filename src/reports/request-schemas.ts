@@ -45,9 +45,7 @@ export const requestRecord = z.object({
     .describe('with `violation`: the OpenAPI operation, such as `POST /payments/{id}`'),
   denial: text
     .exactOptional()
-    .describe(
-      'why a plugin rejected the request, or the guard that its path could bypass',
-    ),
+    .describe('why a plugin rejected the request, or the guard that its path could bypass'),
   claimed_consumer: text
     .exactOptional()
     .describe(

@@ -74,6 +74,16 @@ const layouts: Readonly<Record<string, Layout>> = {
     routes: [{ match: '/' }, { match: '/admin', isGuarded: true }, { match: '/app/admin', isGuarded: true }],
     closed: ['/admin/*', '/app/admin/*'],
   },
+  'final-slashes': {
+    ...belowApp,
+    routes: [
+      { match: '/' },
+      { match: '/admin/', isGuarded: true },
+      { match: '~/app/(admin/|report/$)', isGuarded: true },
+    ],
+    closed: ['/admin/*', '/app/admin/*', '/app/report'],
+    goals: [...belowApp.goals, '/admin', '/app/admin'],
+  },
   'stripped-prefixes': {
     routes: [
       { match: '/api', to: '/app' },

@@ -1,6 +1,7 @@
 // A regular expression for the beginning of a path.
 import type { Matcher } from 're2js'
 import { foldCase } from '../../base/letter-case.ts'
+import { memoize } from '../../base/memoize.ts'
 import { withRe2Spelling } from './regex-dialect.ts'
 import { containsInOrder, literalsOf } from './regex-literals.ts'
 import { regexProgram, validateProgram } from './regex-programs.ts'
@@ -96,8 +97,17 @@ export class PathRegex {
 
 /** @param literals  the strings that every match contains */
 export function matchesFolded(regex: string, literals: readonly string[], folded: string): boolean {
-  if (!containsInOrder(folded, literals.map(foldCase))) return false
-  return regexProgram(`(?i)${regex}`, folded)?.test(folded) ?? true
+  if (!containsInOrder(folded, foldedLiteralsOf(literals))) return false
+  return regexProgram(`(?i)${withoutExcludedLetters(regex)}`, folded)?.test(folded) ?? true
+}
+
+const foldedLiteralsOf = memoize((literals: readonly string[]) => literals.map(foldCase))
+
+/** With `(?i)`, `[^A-Z]` would exclude all letters, although it matches each of them in one case. */
+function withoutExcludedLetters(regex: string): string {
+  return regex.replace(/\\.|\[(?:\[:\w+:\]|\\.|[^\]])+\]/g, (token) =>
+    token.startsWith('[^') && /[a-z]-[a-z]|:(?:upper|lower):/i.test(token) ? `(?:${token}|[a-z])` : token,
+  )
 }
 
 /**

@@ -19,7 +19,7 @@ import type { RoutePlans } from './plans/route-plans.ts'
 import type { RouteTables } from './plans/route-tables.ts'
 import { splitsSegment, strippedPath } from './plans/upstream-request.ts'
 import type { Candidate } from './router/candidate.ts'
-import { isMet, isMetLoosely } from './router/conditions.ts'
+import { isMet, isMetLoosely, loosePathsOf } from './router/conditions.ts'
 import type { RequestAttributes } from './router/request-attributes.ts'
 import { hasNegation } from './router/route.ts'
 import type { RouteMatch } from './router/route-index.ts'
@@ -39,6 +39,9 @@ interface GuardedRoute {
 
 /** Matches the normalized paths that can have other readings. */
 const hasReadings = /[;%\\]/
+
+/** Limits the check of one request's other readings to some milliseconds. Ordinary paths have few. */
+const comparisonsMax = 30_000
 
 export class GuardCheck {
   readonly #options: GuardCheckOptions
@@ -71,11 +74,18 @@ export class GuardCheck {
     const paths = hasReadings.test(request.path) || splitsSegment(found) ? otherPathsOf(found) : undefined
     if (!paths && !found.isCloseCall) return undefined
 
-    const contenders = routes.candidatesFor(request, hasNegation(found.route) ? undefined : candidate)
-    const guarded = this.#selectGuarded(found, request, contenders, chainOf)
-    for (const path of paths ?? []) {
-      const reading = { ...request, path }
-      guarded.push(...this.#selectGuarded(found, reading, routes.candidatesFor(reading), chainOf))
+    const guarded: GuardedRoute[] = []
+    let comparisons = 0
+    const select = (reading: RequestAttributes, limit?: Candidate) => {
+      const candidates = routes.candidatesFor(reading, limit)
+      if (reading !== request) comparisons += candidates.length
+      if (comparisons > comparisonsMax) throw new PathAmbiguous(request.path, 'match')
+      guarded.push(...this.#selectGuarded(found, reading, candidates, chainOf))
+    }
+    const readings = [request, ...Array.from(paths ?? [], (path) => ({ ...request, path }))]
+    for (const reading of readings) {
+      select(reading, reading === request && !hasNegation(found.route) ? candidate : undefined)
+      for (const alias of aliasesOf(found, reading)) select(alias, candidate)
     }
     return guarded.length > 0 ? guarded : undefined
   }
@@ -111,16 +121,28 @@ export class GuardCheck {
     // Guards are compared first, since that is much faster than a regular expression.
     if (!candidates.some(guardOf)) return []
 
+    const paths = loosePathsOf(reading.path)
     const matchesExactly = (candidate: Candidate) => isMet(candidate, reading)
     const matchesLoosely = (candidate: Candidate) =>
       !differsOnlyInCase(candidate, found.candidate) &&
-      isMetLoosely(candidate, reading, guardOf(candidate) ? 'some' : 'every')
+      isMetLoosely(
+        candidate,
+        reading,
+        paths,
+        candidate.further?.expression && guardOf(candidate) ? 'some' : 'every',
+      )
+    // A loose match shows that a page is public only if all servers that ignore case agree on it.
+    const isCertain = (candidate: Candidate) =>
+      matchesExactly(candidate) ||
+      (!hasPattern(candidate) &&
+        /^[\0-\x7f]*$/.test(reading.path.slice(0, candidate.path.length)) &&
+        !candidates.some((other) => differsOnlyInCase(other, candidate) && guardOf(other)))
     const guarded: GuardedRoute[] = []
     for (const matches of reading === found.request ? [matchesLoosely] : [matchesExactly, matchesLoosely]) {
       for (const candidate of candidates.values().filter(matches)) {
         const [plan, guard] = [this.#plans.planOf(candidate), guardOf(candidate)]
         if (guard) guarded.push({ plan, guard })
-        else if (hasSameUrl(plan, own)) break
+        else if (candidate === found.candidate || (hasSameUrl(plan, own) && isCertain(candidate))) break
       }
     }
     return guarded
@@ -165,6 +187,26 @@ function otherPathsOf(found: RouteMatch): Set<string> {
   return paths
 }
 
+/**
+ * Servers answer `/admin` with the page of `/admin/`, and HEAD with the handler of GET. A route for exactly
+ * that path or method declares that this server does not.
+ */
+function aliasesOf({ path, candidate }: RouteMatch, reading: RequestAttributes): RequestAttributes[] {
+  const lacksSlash = !reading.path.endsWith('/') && reading.path !== path
+  const aliases = lacksSlash ? [{ ...reading, path: `${reading.path}/` }] : []
+  if (reading.method !== 'HEAD' || candidate.methods?.includes('HEAD')) return aliases
+  return [...aliases, ...[reading, ...aliases].map((one) => ({ ...one, method: 'GET' }))]
+}
+
+/** A limit that lets requests pass while its store is down protects capacity, not access. */
+function isGuard({ plugin, config }: PluginStep): boolean {
+  const traits = plugin[traitsKey]
+  return (
+    isSecurityRole(declaredRole(traits, config)) &&
+    !(traits?.dependsOnTraffic && config.fault_tolerant !== false)
+  )
+}
+
 /** Returns the names of the guards in `other` that `own` lacks. */
 const missingGuards = memoize((own: Chain) =>
   memoize((other: Chain): readonly string[] => {
@@ -173,16 +215,18 @@ const missingGuards = memoize((own: Chain) =>
     if (other.unusable) return ['plugins']
     const isShared = ({ row }: PluginStep) =>
       own.steps.some((step) => step.row.name === row.name && isDeepStrictEqual(step.row.config, row.config))
-    return other.steps
-      .filter((step) => isSecurityRole(declaredRole(step.plugin[traitsKey], step.config)) && !isShared(step))
-      .map(({ plugin }) => plugin.name)
+    return other.steps.filter((step) => isGuard(step) && !isShared(step)).map(({ plugin }) => plugin.name)
   }),
 )
 
 /** Routes for both `/Admin` and `/admin` declare that the server tells them apart. */
 function differsOnlyInCase(one: Candidate, other: Candidate): boolean {
-  const hasPattern = [one, other].some(({ further }) => further?.regex ?? further?.expression)
-  return !hasPattern && one.path !== other.path && foldCase(one.path) === foldCase(other.path)
+  if (hasPattern(one) || hasPattern(other)) return false
+  return one.path !== other.path && foldCase(one.path) === foldCase(other.path)
+}
+
+function hasPattern({ further }: Candidate): boolean {
+  return Boolean(further?.regex ?? further?.expression)
 }
 
 function hasSameUrl({ upstream: one }: RoutePlan, { upstream: other }: RoutePlan): boolean {

@@ -167,9 +167,41 @@ describe('a request that a server can read in another way', () => {
       await expectStatuses({ 200: ['/public/', '/public/A/'], 401: ['/public'] })
     })
 
-    it('is served without the final slash of a guarded prefix', async () => {
-      await guarded('/Users/')
-      await expectStatuses({ 200: ['/Users'], 401: ['/Users/7'] })
+    it('is rejected without the final slash of a guarded path, unless it has a route of its own', async () => {
+      for (const match of ['/admin/', '/users/', '~/v\\d/report/$', '~/v\\d/files/.*']) await guarded(match)
+      open('/users')
+      const expected = {
+        200: ['/users', '/users;jsessionid=1', '/admi', '/admins'],
+        400: ['/admin', '/Admin', '/admin;x', '/v1/report', '/v1/files'],
+      }
+      await expectStatuses(expected)
+      for (let i = 0; i < 40; i++) open(`/shop-${i}`)
+      await expectStatuses(expected)
+    })
+
+    it('is rejected as HEAD if its GET is guarded, unless HEAD has a route of its own', async () => {
+      await guarded({ paths: ['/admin', '/files'], methods: ['GET'] })
+      await guarded({ expression: 'http.path ^= "/report" && http.method == "GET"' })
+      open({ paths: ['/files'], methods: ['HEAD'] })
+      const statuses = ['/admin/x', '/Admin/x', '/report', '/files/a', '/other'].map(
+        async (path) => (await protocol.ask(gateway, path, { method: 'HEAD' })).status,
+      )
+      expect(await Promise.all(statuses)).to.deep.equal([400, 400, 400, 200, 200])
+    })
+
+    it('is rejected if only some servers read it as a public exception', async () => {
+      await guarded('/admin')
+      for (const match of ['~/admin/[a-z]+$', '/admin/public/', '/ADMIN/']) open(match)
+      await guarded('/admin/')
+      await expectStatuses({
+        200: ['/Admin/Public/a'],
+        400: ['/Admin/ABC', '/Admin/publ%C4%B1c/', '/aDMIN/1'],
+      })
+    })
+
+    it('is rejected for a class that excludes one case', async () => {
+      for (const match of ['~/admin/[^A-Z]+$', '~/app/[^a-z/]+$']) await guarded(match)
+      await expectStatuses({ 200: ['/App/A/B'], 400: ['/Admin/users', '/App/REPORT'] })
     })
 
     it('is rejected if one value of a repeated parameter or header selects a guarded route', async () => {
@@ -245,13 +277,18 @@ describe('a request that a server can read in another way', () => {
       await expectStatuses({ 200: ['/Same', '/;/same'], 400: ['/Other', '/;/other'] }, key)
     })
 
-    it("counts a service's guards and limits, but no plugin that cannot reject", async () => {
+    it("counts a service's guards and strict limits, but no plugin that can let all requests pass", async () => {
       open('/')
       await plug('acl', { service: open('/staff').service as string }, { allow: ['staff'] })
-      await plug('rate-limiting', { route: open('/login').id as string }, { minute: 5 })
+      await plug(
+        'rate-limiting',
+        { route: open('/login').id as string },
+        { minute: 5, fault_tolerant: false },
+      )
+      await plug('rate-limiting', { route: open('~/cart$').id as string }, { minute: 5 })
       await plug('cors', { route: open('/cors').id as string })
       await plug('key-auth', { route: open('/off').id as string, enabled: false })
-      await expectStatuses({ 200: ['/Cors', '/Off'], 400: ['/Staff', '/Login'] })
+      await expectStatuses({ 200: ['/Cors', '/Off', '/cart;jsessionid=1'], 400: ['/Staff', '/Login'] })
     })
 
     it('counts a route without a service, and one whose plugin cannot run', async () => {

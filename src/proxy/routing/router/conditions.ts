@@ -25,22 +25,27 @@ export function isMet(candidate: Candidate, request: RequestAttributes): boolean
  * Like `isMet`, but as Express and other frameworks match: regardless of the path's case and final slash, and
  * with one value of a repeated header or parameter.
  * @param request  its path starts with the candidate's, in any case
+ * @param paths    from `loosePathsOf`
  */
 export function isMetLoosely(
   { methods, further }: Candidate,
   request: RequestAttributes,
+  paths: readonly string[],
   quantifier: Quantifier,
 ): boolean {
   if (methods && !methods.includes(request.method)) return false
   if (!further) return true
   const { regex, expression } = further
-  const folded = foldCase(request.path)
-  const paths = folded !== '/' && folded.endsWith('/') ? [folded, folded.slice(0, -1)] : [folded]
   return (
     areNamesAndHeadersMet(further, request) &&
     (!regex || paths.some((path) => regex.matchesFolded(path))) &&
     (!expression || isExpressionMetLoosely(expression, request, paths, quantifier))
   )
+}
+
+export function loosePathsOf(path: string): string[] {
+  const folded = foldCase(path)
+  return folded !== '/' && folded.endsWith('/') ? [folded, folded.slice(0, -1)] : [folded]
 }
 
 function areNamesAndHeadersMet(further: FurtherConditions, request: RequestAttributes): boolean {

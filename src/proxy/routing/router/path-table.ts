@@ -1,6 +1,6 @@
 // An index of many routing candidates (candidate.ts) of one host, keyed by path prefix. The request's path is
 // hashed once, character by character. At each length that some candidate's prefix has, the hash so far is
-// looked up. The hash ignores case, so that a search also finds the prefixes that differ only in case.
+// looked up. A search also finds the prefixes that differ only in case, or by a final slash.
 import { foldCode } from '../../../base/letter-case.ts'
 import type { Candidate } from './candidate.ts'
 import {
@@ -15,6 +15,8 @@ import { HeaderTable } from './header-table.ts'
 import type { Search } from './route-search.ts'
 import { mixHash, ShardedMap } from './sharded-map.ts'
 import type { TableLimits } from './table-limits.ts'
+
+const slash = 0x2f
 
 export class PathTable implements CandidateTable {
   readonly #growth: ListGrowth
@@ -58,14 +60,14 @@ export class PathTable implements CandidateTable {
   search(search: Search): void {
     const { path } = search.request
     const lengths = this.#lengths
-    const last = Math.min(path.length, lengths.length - 1)
+    const last = Math.min(path.length + 1, lengths.length - 1)
     let hash = 0
     for (let i = 0; i <= last; i++) {
       if (lengths[i] !== 0) {
         const list = this.#lists.get(hash)
         if (list) searchList(list, search)
       }
-      if (i < last) hash = mixHash(hash, foldCode(path.charCodeAt(i)))
+      if (i < last) hash = mixHash(hash, i < path.length ? foldCode(path.charCodeAt(i)) : slash)
     }
   }
 

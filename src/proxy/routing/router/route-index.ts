@@ -16,7 +16,7 @@ import { matchedHost } from './conditions.ts'
 import { expressionMatch } from './expression-evaluation.ts'
 import { HostTable } from './host-table.ts'
 import type { RequestAttributes } from './request-attributes.ts'
-import { capitals, comparesServerName, hasCapitals, hasNegation, type Route } from './route.ts'
+import { capitals, comparesServerName, hasLooseSpelling, hasNegation, type Route } from './route.ts'
 import { type IsServed, RouteSearch } from './route-search.ts'
 import { ShardedMap } from './sharded-map.ts'
 import { StreamIndex } from './stream-index.ts'
@@ -55,7 +55,7 @@ export class RouteIndex {
   readonly #routes: ShardedMap<string, Route>
   readonly #table: HostTable
   #withServerNames = 0
-  #withCapitals = 0
+  #withLooseSpelling = 0
 
   constructor({ isServed = () => true, limits = tableLimits }: RouteIndexOptions = {}) {
     this.#isServed = isServed
@@ -117,9 +117,15 @@ export class RouteIndex {
     return matchOf(best, request, (hasNearMiss || hasNegation(best.route)) && this.#hasLooseForms(request))
   }
 
-  /** False if case, a final slash and repeated values cannot matter to any route. */
-  #hasLooseForms({ path, hasRepeatedValues }: RequestAttributes): boolean {
-    return hasRepeatedValues || this.#withCapitals > 0 || path.endsWith('/') || capitals.test(path)
+  /** False if case, a final slash, repeated values and HEAD cannot matter to any route. */
+  #hasLooseForms({ path, method, hasRepeatedValues }: RequestAttributes): boolean {
+    return (
+      hasRepeatedValues ||
+      method === 'HEAD' ||
+      this.#withLooseSpelling > 0 ||
+      path.endsWith('/') ||
+      capitals.test(path)
+    )
   }
 
   /**
@@ -144,7 +150,7 @@ export class RouteIndex {
 
   #count(route: Route, change: number): void {
     if (comparesServerName(route)) this.#withServerNames += change
-    if (hasCapitals(route)) this.#withCapitals += change
+    if (hasLooseSpelling(route)) this.#withLooseSpelling += change
   }
 }
 

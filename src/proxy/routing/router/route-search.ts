@@ -1,6 +1,6 @@
 // The search for the route of one request. The tables offer it candidates in any order.
 
-import { startsWithInAnyCase } from '../../../base/letter-case.ts'
+import { nearlyStartsWith } from '../../../base/letter-case.ts'
 import type { Exactness } from '../../pipeline/match.ts'
 import type { CachedPlan } from '../plans/route-plan.ts'
 import { type Candidate, compareCandidates } from './candidate.ts'
@@ -20,7 +20,7 @@ export class RouteSearch {
   readonly #isServed: IsServed
   readonly #kong08: Exactness | undefined
   #best: Candidate | undefined
-  /** True once a candidate has not matched, although the path has its prefix in some case. */
+  /** True once a candidate has not matched, although the path nearly starts with its prefix. */
   hasNearMiss = false
 
   constructor(request: RequestAttributes, isServed: IsServed, kong08: Exactness | undefined) {
@@ -40,7 +40,7 @@ export class RouteSearch {
   offer(candidate: Candidate): boolean {
     if (this.#best && compareCandidates(this.#best, candidate) <= 0) return true
     if (!isMet(candidate, this.request)) {
-      this.hasNearMiss ||= startsWithInAnyCase(this.request.path, candidate.path)
+      this.hasNearMiss ||= nearlyStartsWith(this.request.path, candidate.path)
       return false
     }
     if (!this.#isServed(candidate.route, candidate.plan)) return false

@@ -27,8 +27,13 @@ export function hasNegation({ expression }: Route): boolean {
 /** Matches letters that may be capitals, and their escapes in a regular expression. */
 export const capitals = /[A-Z\u0080-\uffff]|\\[xu]|:upper:/
 
-export function hasCapitals({ paths, expression }: Route): boolean {
-  return capitals.test(expression ?? paths?.join() ?? '')
+/** Matches a slash that can end a path other than `/`, in a prefix, a regular expression or a string. */
+const finalSlash = /[^~"^]\/(?:$|[$")|]|(?:\((?:\?P?<\w+>|\?:)?)?(?:\.|\\\w|\[[^\]]*\])[*?])/
+
+/** True if the route can nearly match a path in lower case and without a final slash. */
+export function hasLooseSpelling({ paths, expression }: Route): boolean {
+  const texts = expression ? [expression] : (paths ?? [])
+  return texts.some((text) => capitals.test(text) || finalSlash.test(text))
 }
 
 export function isForGrpc({ protocols }: Route): boolean {
