@@ -134,7 +134,10 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
   'request-validator': validatorDifferences,
   'response-ratelimiting': () => ['negative usage is ignored, and the service gets X-RateLimit-Remaining-*'],
   'response-transformer': (config) => transformerDifferences(config, 'json'),
-  session: () => [newLogin, 'a session ends when its credential is deleted or expires'],
+  session: () => [
+    newLogin,
+    'a session ends at a logout, and when its credential or token is deleted or expires',
+  ],
   'standard-webhooks': () => ['a timestamp that is far in the future or fractional is rejected'],
   statsd: ({ metrics }) => [
     'packets have several lines and no shdict_usage',

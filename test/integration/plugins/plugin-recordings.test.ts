@@ -63,6 +63,7 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'request-transformer: json that is none',
     'response-transformer: bad json',
   ],
+  'A logout ends every copy of the cookie': ['session: logout, wrong method'],
   'Large numbers keep their digits': ['response-transformer: big numbers'],
   'A node has one cache for all names of dictionaries': ['proxy-cache: bad dictionary'],
   'A private response is not stored': ['proxy-cache: cookie', 'proxy-cache: cookie again'],

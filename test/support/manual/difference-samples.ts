@@ -251,6 +251,7 @@ export const unsampled: Readonly<Record<string, readonly string[]>> = {
   ],
   'it concerns clients of the Admin API': [
     'keeps a `path` beside its `url`',
+    'only a later `expires_at`',
     'The Admin API requires',
     '`POST /config` returns',
     '`POST /status/ready`',
@@ -274,6 +275,7 @@ export const unsampled: Readonly<Record<string, readonly string[]>> = {
   'it depends on DNS': ['The SRV records for a service', 'expired DNS answer'],
   'it depends on an unusual request or response': [
     'An exception in a JavaScript plugin',
+    'that the matched route lacks',
     'a trailing dot',
     'encoded line break',
     'an absolute URL',

@@ -7,6 +7,7 @@ import { NodeProcess } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { ScriptedIssuer } from '../../support/plugins/scripted-issuer.ts'
 import { signedToken } from '../../support/plugins/token.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe("the claims of a session's login @slow", () => {
   const resources = new AsyncDisposableStack()
@@ -83,6 +84,30 @@ describe("the claims of a session's login @slow", () => {
         expect((await get(path, { cookie }, old)).seen['x-consumer-username']).to.equal('ann')
       })
     }
+
+  for (const storage of ['cookie', 'kong'])
+    it(`end with the token of the login, as the session does, with storage ${storage}`, async () => {
+      const exp = Math.ceil(Date.now() / 1000) + 5
+      for (const [access_token, expires_in] of [
+        [`brief-${storage}`, 5],
+        [`deleted-${storage}`, 0],
+      ] as const)
+        await node.askGateway('POST', '/oauth2/ann/oauth2_tokens', { access_token, expires_in })
+      const logIn = async (plugin: string, headers: Record<string, string>) => {
+        const { cookie } = await get(`${plugin}-${storage}`, headers)
+        return async () => (await node.call(`/${plugin}-${storage}`, { headers: { cookie } })).status
+      }
+      const sessions = [
+        await logIn('jwt', jwtOf('ann', { exp })),
+        await logIn('openid', bearer(issuer.sign({ sub: 'ann', exp }))),
+        await logIn('oauth2', bearer(`brief-${storage}`)),
+        await logIn('oauth2', bearer(`deleted-${storage}`)),
+      ]
+      const statuses = () => Promise.all(sessions.map((status) => status()))
+      expect(await statuses()).to.deep.equal([200, 200, 200, 200])
+      await node.askGateway('DELETE', `/oauth2_tokens/deleted-${storage}`)
+      await eventually(async () => expect(await statuses()).to.deep.equal([503, 503, 503, 503]))
+    })
 
   it('do not fill a header that another route takes from another claim or issuer', async () => {
     const { cookie } = await get('jwt-cookie', logins.jwt('ann', 'admin'))

@@ -38,6 +38,7 @@ import {
   sessionClaims,
   validateClaimHeaders,
 } from '../../kit/auth/claim-headers.ts'
+import { endSessionAt } from '../../kit/auth/login-limit.ts'
 import { BadToken, type Token } from '../../kit/auth/token.ts'
 import { algorithmNames, unusable } from '../../kit/auth/token-algorithms.ts'
 import { TokenCache } from '../../kit/auth/token-cache.ts'
@@ -164,6 +165,7 @@ export const jwt = defineShippedPlugin({
         if (errors) return untimely(errors, credential)
         request.callerToken = token.text
         request.verifiedJwt = token.text
+        endSessionAt(request, token.claims.exp)
         if (config.upstream_headers_names) passClaims(request, config, token.claims)
         return credential
       })

@@ -1,8 +1,10 @@
 // Identifies requests by the certificate of their connection.
+
 import type { X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
 import type { Row } from '../../../base/json.ts'
 import { LogThrottle } from '../../../base/logs/log-throttle.ts'
+import { memoize } from '../../../base/memoize.ts'
 import { normalizeHostName } from '../../../base/net/host-name.ts'
 import { presentedOn } from '../../../base/net/x509/presented.ts'
 import type { NodeHost } from '../../api/node-host.ts'
@@ -10,6 +12,7 @@ import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { Authenticator, unauthorized } from '../../kit/auth/authenticator.ts'
 import { removeClientCopies, setIdentityHeader } from '../../kit/auth/identity.ts'
+import { endSessionAt } from '../../kit/auth/login-limit.ts'
 import { deny } from '../../kit/denial.ts'
 import { type Client, ClientVerifier, distinguishedNameOf } from './client.ts'
 import type { MtlsConfig } from './mtls-fields.ts'
@@ -149,6 +152,7 @@ export class CertificateAuthenticator {
     // The service may vary its response by these headers, which differ between the certificates of one
     // consumer.
     request.callerToken = `${request.callerToken ?? ''} ${client.fingerprint}`
+    endSessionAt(request, expiryOf(client))
     return this.#finishAuthentication(attempt, credential, authenticator)
   }
 
@@ -199,3 +203,8 @@ function isCoalesced({ incoming }: PluginRequest): boolean {
   const host = (incoming.headers.get('host') ?? '').replace(/:\d+$/, '')
   return normalizeHostName(host) !== normalizeHostName(servername)
 }
+
+/** In seconds since 1970. */
+const expiryOf = memoize(
+  ({ chain }: Client) => Math.min(...chain.map(({ validToDate }) => Number(validToDate))) / 1000,
+)

@@ -24,6 +24,7 @@ import {
   restoreClaimHeaders,
   sessionClaims,
 } from '../../kit/auth/claim-headers.ts'
+import { loginLimit } from '../../kit/auth/login-limit.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { isUsableClient } from './client.ts'
 import { EndpointServer } from './endpoint-server.ts'
@@ -211,6 +212,9 @@ function claimSourceOf(service: unknown): string {
 /** Sends the token's scope and user to the service in headers. An anonymous request has neither. */
 function setGrantHeaders({ request, token }: Access): undefined {
   if (!request.credential || !token) return
+  const seconds = Number(token.expires_in)
+  const endsAt = seconds > 0 ? Number(token.created_at) + seconds : undefined
+  loginLimit.set(request, { endsAt, accessToken: String(token.access_token) })
   const values = claimValuesOf(grantClaims, token)
   noteVerifiedClaims(request, claimSourceOf(token.service), values)
   for (const [name, value] of claimHeadersOf(grantClaims, values)) request.headers.set(name, value)

@@ -19,6 +19,7 @@ import {
 } from '../../kit/auth/claim-headers.ts'
 import { claimText } from '../../kit/auth/claims.ts'
 import { headerValue } from '../../kit/auth/identity.ts'
+import { endSessionAt } from '../../kit/auth/login-limit.ts'
 import type { FailureLog } from '../../kit/failure-log.ts'
 import type { Caller } from '../../kit/openid/issuer-client.ts'
 import { redactTokens } from './redaction.ts'
@@ -104,6 +105,7 @@ export function admit(
   }
   if (unmetRequirement) throw forbidden(`The caller lacks the required ${unmetRequirement}`)
   passHeaders(request, caller, settings)
+  endSessionAt(request, caller.claims.exp)
   if (groups) request.authenticatedGroups = groups
   if (!settings.consumer_claim?.length) return credential
   return andThen(consumerOf(caller, settings, catalog), (consumer) => {

@@ -49,8 +49,8 @@ export function isSameCaller(one: Caller, other: Caller): boolean {
 }
 
 /**
- * Returns null if the consumer has been deleted, or if the credential with which it logged in has been
- * deleted or changed.
+ * Returns null if the consumer has been deleted, or if the credential or token with which it logged in has
+ * been deleted or changed.
  */
 export function consumerOf(
   caller: Caller,
@@ -58,8 +58,20 @@ export function consumerOf(
   catalog: View,
   host: NodeHost,
 ): Row | null | Promise<Row | null> {
-  return andThen(hasCredential(caller, secret, catalog, host), (has) =>
-    has ? catalog.one(consumers, consumerById, caller.consumer) : null,
+  const isValid = andThen(
+    hasToken(caller, catalog, host),
+    (has) => has && hasCredential(caller, secret, catalog, host),
+  )
+  return andThen(isValid, (valid) => (valid ? catalog.one(consumers, consumerById, caller.consumer) : null))
+}
+
+function hasToken({ accessToken }: Caller, catalog: View, host: NodeHost): boolean | Promise<boolean> {
+  if (accessToken === undefined) return true
+  const tokens = host.tables.find(({ name }) => name === 'gateway_oauth2_tokens')
+  if (!tokens) return false
+  return andThen(
+    catalog.one(tokens, lookupBy(tokens, 'access_token'), accessToken),
+    (token) => token !== null && !hasExpired(token, host.clock.now()),
   )
 }
 

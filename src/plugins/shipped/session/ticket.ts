@@ -39,6 +39,8 @@ export interface Caller {
   readonly loggedInAt?: number
   /** When the session ends at the latest, whatever the timeouts of a route are. */
   readonly endsAt?: number | undefined
+  /** The oauth2 token of the login. */
+  readonly accessToken?: string
   /** A digest of the value behind the credential's vault reference at login. */
   readonly vaultDigest?: string | undefined
   /** Kong's SHA-1 of the password, if the credential still had it at login. */

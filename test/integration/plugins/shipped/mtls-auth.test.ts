@@ -123,6 +123,23 @@ describe('mtls-auth', () => {
 
   const reasons = () => gateway.lines.flatMap(({ fields }) => fields.reason ?? []).join('\n')
 
+  it('starts a session that ends when the certificate expires @slow', async () => {
+    add('consumers', { username: 'guest', custom_id: null })
+    await configure({ anonymous: 'guest' })
+    const endless = { secret: 's'.repeat(32), idling_timeout: 0, rolling_timeout: 0, absolute_timeout: 0 }
+    add('plugins', {
+      name: 'session',
+      enabled: true,
+      config: await route.complete('session', endless),
+      route: guarded,
+    })
+    const login = await ask(gateway.tlsPort, '/', { headers: ['Host', 'guarded.test'], tls: tlsOf(alice) })
+    const headers = ['Cookie', String(login.headers['set-cookie']).split(';')[0] as string]
+    expect(await send(undefined, { headers })).to.equal('alice')
+    aheadMs = Number(new X509Certificate(alice.cert).validToDate) - fairClock.now() + 1000
+    expect(await send(undefined, { headers })).to.equal('guest')
+  })
+
   describe('identity', () => {
     const forged = ['X-Client-Cert-Dn', 'CN=boss', 'X_Client_Cert_San', 'boss', 'X-Client-Cert-San', 'boss']
 

@@ -455,6 +455,22 @@ describe('session', () => {
     expect((await isIn(cookie)).isIn).equal(false)
   })
 
+  it('ends when the token of its login expires', async () => {
+    await configure()
+    await setup.add('jwt', { anonymous: 'anonymous' })
+    setup.addCredential('jwt_secrets', setup.addConsumer('eve'), {
+      key: 'k',
+      algorithm: 'HS256',
+      secret: 's',
+    })
+    const token = signedToken({ iss: 'k', exp: clock.now() / 1000 + 30 }, 's')
+    const cookie = jar(await get('/', 'Authorization', `Bearer ${token}`))
+    clock.advance(29_000)
+    expect((await isIn(cookie)).isIn).equal(true)
+    clock.advance(1000)
+    expect((await isIn(cookie)).isIn).equal(false)
+  })
+
   it('ends with its consumer', async () => {
     await configure()
     const consumer = setup.addConsumer('eve')
