@@ -39,6 +39,8 @@ export interface PluginTraits extends EditionDefaults {
    * `troop config validate` and the import report it.
    */
   readonly describeStricterCheck?: (config: JsonObject) => string | undefined
+  /** True if the plugin responds to every request itself, so that its route's service is irrelevant. */
+  readonly endsAllRequests?: (config: JsonObject) => boolean
   /** True if the plugin runs code that the operator has written. */
   readonly isCustomCode?: boolean
   /** True if earlier requests determine its result, as with a limit or a cache. A shadow run skips it. */

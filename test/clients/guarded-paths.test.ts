@@ -63,6 +63,12 @@ const layouts: Readonly<Record<string, Layout>> = {
       '/public/A',
     ],
   },
+  'only-public-prefix': {
+    ...outsidePublic,
+    routes: [{ match: '/public/' }],
+    entries: ['/public', '/public/a'],
+    served: ['/public/cart;jsessionid=1A2B', '/public/cars;color=red/list'],
+  },
   'service-path': {
     ...outsidePublic,
     routes: [{ match: '/api', to: '/public' }],

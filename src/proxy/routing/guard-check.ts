@@ -151,14 +151,17 @@ export class GuardCheck {
   async #rejectRivals(found: RouteMatch, guarded: readonly GuardedRoute[]): Promise<void> {
     const own = this.#plans.planOf(found.candidate)
     for (const { plan, guard } of guarded) {
-      if (!(await this.#mayShareServer(own.upstream, plan.upstream))) continue
+      const isBlocked = plan.chain.steps.some(({ plugin, config }) =>
+        plugin[traitsKey]?.endsAllRequests?.(config),
+      )
+      if (!(await this.#mayShareServer(own.upstream, isBlocked ? undefined : plan.upstream))) continue
       const route = String(plan.route?.name ?? plan.route?.id)
       throw new PathAmbiguous(found.request.path, { route, guard })
     }
   }
 
   async #mayShareServer(own: UpstreamUrl | undefined, other: UpstreamUrl | undefined): Promise<boolean> {
-    // A guarded route without a service blocks a path, whichever server has it.
+    // A guarded route that reaches no service blocks a path, whichever server has it.
     if (!own || !other) return !other
     if (serverOf(own) === serverOf(other)) return true
     const { addressesOf } = this.#options

@@ -219,13 +219,16 @@ export class RouteRouting implements Routing {
 
   /**
    * @throws {PathAmbiguous} if the service could interpret the forwarded path as being outside its configured
-   *   `path`
+   *   `path`, or outside the prefix that the route forwards
    */
   #requireBelowService({ target }: RoutedRequest, found: RouteMatch, path: string): void {
     const servicePath = this.#options.tables.service(found.route.service)?.path
     const base = encodePath((servicePath ?? '').replace(/\/$/, ''))
     if (!staysBelow(base, upstreamPath(found, path, servicePath ?? undefined).path))
       throw new PathAmbiguous(target.path, 'service')
+    // Without this, a server's pages that have no route at all could be reached.
+    if (found.route.strip_path === false && !staysBelow(found.candidate.path.replace(/\/$/, ''), path))
+      throw new PathAmbiguous(target.path, 'match')
   }
 
   #matchOf(request: RoutedRequest, path: string | undefined, found: RouteMatch | null): MatchedRoute {

@@ -86,6 +86,14 @@ describe('a request that a server can read in another way', () => {
       })
     })
 
+    it('cannot climb to a page that has no route', async () => {
+      open('/public')
+      await expectStatuses({
+        200: ['/public/a/..;/b', '/public/a%2F..%2Fb'],
+        400: ['/public/..;/manager', '/public/;/..;/manager', '/public/..%2Fmanager'],
+      })
+    })
+
     it("cannot leave the service's path", async () => {
       open({ paths: ['/api'], strip_path: true }, { path: '/public' })
       open({ paths: ['/v1'], strip_path: true, path_handling: 'v1' }, { path: '/public' })
@@ -197,6 +205,21 @@ describe('a request that a server can read in another way', () => {
         200: ['/Admin/Public/a'],
         400: ['/Admin/ABC', '/Admin/publ%C4%B1c/', '/aDMIN/1'],
       })
+    })
+
+    it("is rejected if it only escapes a public route's negated class", async () => {
+      await guarded('/app/')
+      open('~/app/[^a]')
+      await expectStatuses({ 200: ['/app/Public'], 400: ['/app/Admin'], 401: ['/app/admin'] })
+    })
+
+    it('is rejected if a route with any service blocks it', async () => {
+      await plug(
+        'request-termination',
+        { route: open('/admin', { port: 1 }).id as string },
+        { status_code: 403 },
+      )
+      await expectStatuses({ 400: ['/Admin'], 403: ['/admin'] })
     })
 
     it('is rejected for a class that excludes one case', async () => {

@@ -447,7 +447,7 @@ describe('requests through routes and services', () => {
     const route = { service: service.id as string, strip_path: false }
     gateway.add('routes', { ...route, paths: ['/open'] })
     expect((await get('/open/a%2Fb')).status).equal(200)
-    expect((await get('/open/..%2Fadmin')).status).equal(200)
+    expect((await get('/open/..%2Fadmin')).status).equal(400)
     gateway.add('routes', { ...route, paths: ['/admin'] })
     expect((await get('/open/a%2Fb')).status).equal(200)
     for (const path of [

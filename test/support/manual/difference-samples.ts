@@ -276,6 +276,7 @@ export const unsampled: Readonly<Record<string, readonly string[]>> = {
   'it depends on an unusual request or response': [
     'An exception in a JavaScript plugin',
     'that the matched route lacks',
+    'One value of a repeated header',
     'a trailing dot',
     'encoded line break',
     'an absolute URL',

@@ -322,7 +322,9 @@ function tokenHeaders(config: OidcConfig): UpstreamHeader[] {
 }
 
 function isFiltered(path: string, patterns: readonly LuaPattern[]): boolean {
-  return patterns.some((pattern) => pattern.isIn(path)) && !hasHiddenParent(path)
+  // A servlet container drops the parameters, so `/admin;.css` is no style sheet.
+  const readings = [path, path.replace(/(?:;|%3B)[^/]*/g, '')]
+  return readings.every((one) => patterns.some((pattern) => pattern.isIn(one))) && !hasHiddenParent(path)
 }
 
 function mismatchOf({ algorithm, claims }: Token, config: OidcConfig): string | undefined {

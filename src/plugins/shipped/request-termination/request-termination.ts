@@ -24,7 +24,11 @@ export const requestTermination = defineShippedPlugin({
   },
   // Runs after almost all others, so that authentication and limits apply.
   priority: 2,
-  traits: { role: 'refuses', plainFields: ['message', 'content_type', 'body', 'trigger'] },
+  traits: {
+    role: 'refuses',
+    endsAllRequests: ({ trigger }) => !trigger,
+    plainFields: ['message', 'content_type', 'body', 'trigger'],
+  },
   foresees: true,
   precedesModel: ({ trigger, echo }, followsCustom) => !echo && !(trigger && followsCustom),
   schema: {

@@ -19,9 +19,15 @@ export function comparesServerName({ snis, expression }: Route): boolean {
   return Boolean(snis?.length || expression?.includes('tls.sni'))
 }
 
-/** Only a route with `!` or `!=` can match a request exactly, but not loosely. */
-export function hasNegation({ expression }: Route): boolean {
-  return expression?.includes('!') ?? false
+/** Only `!`, `!=` or a class that excludes letters can match a request exactly, but not loosely. */
+export function hasNegation({ paths, expression }: Route): boolean {
+  return expression
+    ? expression.includes('!') || excludesLetters(expression)
+    : (paths?.some(excludesLetters) ?? false)
+}
+
+function excludesLetters(pattern: string): boolean {
+  return pattern.includes('[^') && /\[\^(?:\\.|[^\]a-z\\])*[a-z]/i.test(pattern)
 }
 
 /** Matches letters that may be capitals, and their escapes in a regular expression. */

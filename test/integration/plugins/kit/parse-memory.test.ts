@@ -82,7 +82,11 @@ describe('a body that does not fit into memory', () => {
     })
 
     it(`is rejected as ${kind} by request-transformer`, async () => {
-      await lua.add('request-transformer', { remove: { body: ['k1'] } })
+      // Under `remove`, a form with this many fields is always rejected.
+      await lua.add(
+        'request-transformer',
+        kind === 'a form' ? { add: { body: ['a:1'] } } : { remove: { body: ['k1'] } },
+      )
       await expectRejected(body)
     })
 

@@ -1206,8 +1206,9 @@ describe('sign-in by OpenID Connect', () => {
     })
 
     it('applies no filter to a path that the service may read as another one', async () => {
-      await configure({ filters: '^/open/' })
+      await configure({ filters: '^/open/,%.css$' })
       const targets = [
+        '/closed;.css',
         '/open/../closed',
         '/closed?/open/',
         '/open/..%2fclosed',
