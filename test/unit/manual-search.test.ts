@@ -13,7 +13,7 @@ const questions = {
   'path_handling v1 trailing slash': 'paths.html#trailing-slashes',
   'default fallback route': 'paths.html#add-a-catch-all',
   'tcp route no response': 'streams.html#why-is',
-  'jwt expired token still works': 'jwt.html#the-token-has-expired',
+  'jwt token expired': 'jwt.html',
   'exclude path from authentication': 'public-path.html',
   'anonymous consumer': 'plugins.html#allow-anonymous',
   'whitelist ip addresses': 'ip-restriction.html',
