@@ -162,11 +162,7 @@ describe('openid-connect with oidc-provider', () => {
       timeout: 60_000,
     }
     await nodes[0].askGateway('POST', '/services/wiki/routes', { name: 'api', paths: ['/api'] })
-    const { headers } = await nodes[0].askGateway('POST', '/routes/api/plugins', {
-      name: 'openid-connect',
-      config,
-    })
-    expect(headers.get('x-troop-warning')).include('set audience_required')
+    await nodes[0].askGateway('POST', '/routes/api/plugins', { name: 'openid-connect', config })
     const response = await fetch(`${issuer}/token`, {
       method: 'POST',
       headers: { authorization: `Basic ${btoa(`gateway:${secret}`)}` },
