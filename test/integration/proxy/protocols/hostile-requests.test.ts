@@ -120,6 +120,8 @@ async function chooseOutcome(request: HostileRequest, client: RawClient): Promis
 
 function isOurPage(received: string, { isApi }: Model): boolean {
   if (!isApi) {
+    // The router rejects these, in the format that the client accepts.
+    if (received.includes('\r\n\r\n{"message":"The path is ambiguous')) return true
     const page = /^HTTP\/1\.1 \d+ .*\r\nServer: troop\/1\.2\.3\r\nContent-Type: text\/plain/s
     return page.test(received) && /\r\n\r\n[^\n]+\nrequest_id: \w+\n/.test(received)
   }

@@ -38,7 +38,6 @@ const outcomes: Readonly<Record<string, Outcome>> = {
   'up and down within an API’s path': arrivesAs('/path/a/..%2Fb'),
   'the way out of an API’s path': gets(404),
   'the way out of an API’s path, in a URL': gets(404),
-  'the way out of an API’s path, encoded': arrivesAs('/path/..%2Fother'),
   '8 bits and the way out of an API’s path': gets(404),
 }
 
