@@ -27,7 +27,7 @@ import type { RouteMatch } from './router/route-index.ts'
 export interface GuardCheckOptions {
   readonly tables: RouteTables
   readonly chains: PluginChains
-  /** Returns the addresses that a service's requests can go to, or none if they are unknown. */
+  /** Resolves a service to its target addresses. The list is empty if the DNS lookup fails. */
   readonly addressesOf: (service: UpstreamUrl) => Promise<readonly Address[]>
 }
 
@@ -107,7 +107,7 @@ export class GuardCheck {
    * Matches one reading exactly, and then loosely. Each match ends at the request's own route, or at another
    * route that sends the reading to the same URL without further guards. A route that sends it elsewhere does
    * not show that the page is public.
-   * @param candidates  those that can match `reading`, best first
+   * @param candidates  the routing candidates for `reading`, by priority
    */
   #selectGuarded(
     found: RouteMatch,

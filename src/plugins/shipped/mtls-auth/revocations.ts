@@ -48,7 +48,7 @@ type RevocationResult = Cached<boolean>
 /** An entry takes a few hundred bytes. */
 const statusesMax = 10_000
 const listsMax = 20
-/** The issuer signs what it sends, so any server may deliver it. */
+/** CRLs and OCSP responses are signed, so following a redirect is safe. */
 const redirectsMax = 3
 /** About three million entries. */
 const bodyBytesMax = 128 * 2 ** 20

@@ -37,7 +37,7 @@ export interface Caller {
   readonly claims?: ClaimsBySource | undefined
   /** Only with `storage: cookie`. Nodes before 0.11.0 do not set or read it, or the members below. */
   readonly loggedInAt?: number
-  /** When the session ends at the latest, whatever the timeouts of a route are. */
+  /** The session's absolute expiry, which no route's timeouts can extend. */
   readonly endsAt?: number | undefined
   /** The oauth2 token of the login. */
   readonly accessToken?: string
