@@ -9,7 +9,7 @@ import { foldCase } from '../../base/letter-case.ts'
 import { memoize } from '../../base/memoize.ts'
 import { type Address, canonicalHost } from '../../base/net/address.ts'
 import { declaredRole, isSecurityRole } from '../../model/plugin-traits.ts'
-import { traitsKey } from '../../plugins/api/shipped.ts'
+import { type ShippedPhases, traitsKey } from '../../plugins/api/shipped.ts'
 import { PathAmbiguous } from '../http/errors.ts'
 import type { UpstreamUrl } from '../http/upstream.ts'
 import { readingsOf } from '../pipeline/path-readings.ts'
@@ -35,6 +35,8 @@ export interface GuardCheckOptions {
 interface GuardedRoute {
   readonly plan: RoutePlan
   readonly guard: string
+  /** True if a plugin on either route can choose another server than its service's. */
+  readonly isServerUnknown: boolean
 }
 
 /** Matches the normalized paths that can have other readings. */
@@ -141,7 +143,8 @@ export class GuardCheck {
     for (const matches of reading === found.request ? [matchesLoosely] : [matchesExactly, matchesLoosely]) {
       for (const candidate of candidates.values().filter(matches)) {
         const [plan, guard] = [this.#plans.planOf(candidate), guardOf(candidate)]
-        if (guard) guarded.push({ plan, guard })
+        if (guard)
+          guarded.push({ plan, guard, isServerUnknown: [own, plan].map(chainOf).some(choosesServer) })
         else if (candidate === found.candidate || (hasSameUrl(plan, own) && isCertain(candidate))) break
       }
     }
@@ -150,11 +153,12 @@ export class GuardCheck {
 
   async #rejectRivals(found: RouteMatch, guarded: readonly GuardedRoute[]): Promise<void> {
     const own = this.#plans.planOf(found.candidate)
-    for (const { plan, guard } of guarded) {
+    for (const { plan, guard, isServerUnknown } of guarded) {
       const isBlocked = plan.chain.steps.some(({ plugin, config }) =>
         plugin[traitsKey]?.endsAllRequests?.(config),
       )
-      if (!(await this.#mayShareServer(own.upstream, isBlocked ? undefined : plan.upstream))) continue
+      const other = isBlocked ? undefined : plan.upstream
+      if (!isServerUnknown && !(await this.#mayShareServer(own.upstream, other))) continue
       const route = String(plan.route?.name ?? plan.route?.id)
       throw new PathAmbiguous(found.request.path, { route, guard })
     }
@@ -209,6 +213,14 @@ function isGuard({ plugin, config }: PluginStep): boolean {
     !(traits?.dependsOnTraffic && config.fault_tolerant !== false)
   )
 }
+
+/** True for canary, and for code that can call `kong.service.set_target`: Lua and plugin servers. */
+const choosesServer = memoize(({ steps }: Chain) =>
+  steps.some(
+    ({ plugin, phases, config }) =>
+      (phases as ShippedPhases).noteVariant || plugin.hasAccess?.(config) || plugin.rewritesFirst?.(config),
+  ),
+)
 
 /** Returns the names of the guards in `other` that `own` lacks. */
 const missingGuards = memoize((own: Chain) =>

@@ -103,6 +103,13 @@ describe('a request that a server can read in another way', () => {
       })
     })
 
+    it('cannot reach the guarded server through a canary', async () => {
+      const route = open('/', { port: 1 }).id as string
+      await guarded('/admin')
+      await plug('canary', { route }, { upstream_port: server.port, percentage: 100 })
+      await expectStatuses({ 200: ['/Other'], 400: ['/Admin'] })
+    })
+
     it('cannot hide a guarded path behind parameters', async () => {
       open('/')
       await guarded('/admin')
