@@ -1,7 +1,7 @@
 // Services read different spellings as the same name. Two names are such spellings if they fold alike.
 
 /** Go and ASP.NET ignore the case of JSON keys. Go also reads `ſ` as `s`, hence both steps. */
-export function foldCase(name: string): string {
+export function foldKey(name: string): string {
   return name.toUpperCase().toLowerCase()
 }
 
@@ -10,6 +10,6 @@ export function foldCase(name: string): string {
  * `a[b[`, which starts with the result for `a`.
  */
 export function foldParameter(name: string): string {
-  const folded = foldCase(name.trim()).replace(/[. ]/g, '_')
+  const folded = foldKey(name.trim()).replace(/[. ]/g, '_')
   return `${folded}[`.replace(/[[\]\0]+/g, '[').replace(/^\[(?=.)/s, '')
 }

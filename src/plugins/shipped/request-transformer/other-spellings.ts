@@ -5,7 +5,7 @@ import { memoize } from '../../../base/memoize.ts'
 import { type Edits, edit } from '../../kit/editing/edits.ts'
 import { JsonMembers } from '../../kit/editing/json-members.ts'
 import type { NamedValues } from '../../kit/editing/named-values.ts'
-import { foldCase, foldParameter } from '../../kit/folded-name.ts'
+import { foldKey, foldParameter } from '../../kit/folded-name.ts'
 
 /** Folding takes memory for each escape, and only the start of a name is compared. */
 const foldedLengthMax = 4096
@@ -20,7 +20,7 @@ export function editAllSpellings(values: NamedValues, edits: Edits): void {
       if (name !== undefined) found.add(name)
       return name === undefined
     })
-  // The rule then finds its own spelling.
+  // `replace` only applies to a field that is present under its exact name.
   for (const name of found) if (!values.has(name)) values.set(name, '')
   edit(values, edits)
 }
@@ -34,12 +34,12 @@ export function escapeSemicolons(query: string | undefined, edits: Edits): strin
 const spellingsOf = memoize(({ remove, rename, replace, add, append }: Edits) => {
   const names = [...remove, ...replace.map(([name]) => name)]
   const listed = new Set([...names, ...rename.flat(), ...[...add, ...append].map(([name]) => name)])
-  const byCase = new Map(names.map((name) => [foldCase(name), name]))
+  const byCase = new Map(names.map((name) => [foldKey(name), name]))
   const prefixes = names.map(foldParameter)
   return {
     /** A name that a rule spells out is a field of its own. */
     isListed: (spelling: string) => listed.has(spelling),
-    inJson: (spelling: string) => byCase.get(foldCase(spelling.slice(0, foldedLengthMax))),
+    inJson: (spelling: string) => byCase.get(foldKey(spelling.slice(0, foldedLengthMax))),
     inForm(spelling: string): string | undefined {
       // A name with an invalid escape arrives undecoded, but PHP decodes the rest of it.
       const start = spelling.replace(/^[\s+[\]]+/, '').slice(0, foldedLengthMax)

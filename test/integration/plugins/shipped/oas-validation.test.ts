@@ -59,6 +59,25 @@ describe('oas-validation', () => {
     expect(await post('{"role":"admin","Role":"user"}')).equal(invalid('role'))
   })
 
+  it('rejects another spelling of a property that selects other rules', async () => {
+    const rejected = (name: string) => `400 body must not have another spelling of "${name}"`
+    const useSchema = (schema: Json, more?: JsonObject) =>
+      use({ ...documentOf({ '/': { post: { requestBody: bodyOf(schema) } } }), ...more })
+    await useSchema({ not: { required: ['admin'] }, dependencies: { card: ['cvc'] } })
+    expect(await post('{"Admin":true}')).equal(rejected('admin'))
+    expect(await post('{"CARD":1}')).equal(rejected('card'))
+    expect(await post('{"Other":1}')).equal('valid')
+
+    const oneOf = ['Cat', 'Dog'].map((name) => ({ $ref: `#/components/schemas/${name}` }))
+    const components = { schemas: { Cat: {}, Dog: { required: ['license'] } } }
+    await useSchema({ oneOf, discriminator: { propertyName: 'kind' } }, { components })
+    expect(await post('{"kind":"Cat"}')).equal('valid')
+    expect(await post('{"kind":"Cat","Kind":"Dog"}')).equal(rejected('kind'))
+
+    await useSchema({ anyOf: [{ required: ['id'] }, { required: ['ID'] }] })
+    expect(await post('{"ID":1}')).equal('valid')
+  })
+
   it('also checks the operation that a method override selects', async () => {
     const needsKey = { parameters: [{ in: 'query', name: 'key', required: true }] }
     await use(documentOf({ '/': { get: {}, put: needsKey } }))

@@ -1,8 +1,6 @@
 // The keywords that make up most of every schema: types, limits, `format`, `required`, `properties` and
 // `items`.
 import type { Json, JsonObject } from '../../../../base/json.ts'
-import { once } from '../../../../base/packages.ts'
-import { foldCase } from '../../folded-name.ts'
 import { isTuple } from './array-checks.ts'
 import {
   type Check,
@@ -12,12 +10,11 @@ import {
   type SchemaViolation,
   violation,
 } from './check.ts'
-import { OtherSpelling } from './errors.ts'
 import { childPointer } from './json-pointer.ts'
 import type { Keywords } from './keywords.ts'
-import type { Compile, SchemaNode } from './schema-node.ts'
+import { type Property, rejectOtherSpelling, type SpellingsCheck, spellingsCheck } from './other-spellings.ts'
+import type { Compile, SchemaDocument, SchemaNode } from './schema-node.ts'
 import type { StepBudget } from './step-budget.ts'
-import type { UncheckedKeywords } from './unchecked-keywords.ts'
 import { allowedTypes, typeBits, typesOf, typeViolation } from './value-types.ts'
 
 type CheckOf<T> = (value: T, steps: StepBudget, evaluated?: Evaluated) => SchemaViolation | undefined
@@ -148,42 +145,7 @@ function objectCheck(node: SchemaNode, required: readonly string[], compile: Com
   const isClosed = node.child('additionalProperties')?.isFalse && !node.keywords.patternProperties
   const checkOthers =
     isClosed || properties.length === 0 ? undefined : spellingsCheck(properties, node.document.unchecked)
-  return propertiesCheck(properties, required, readOnly, node.document.unchecked, checkOthers)
-}
-
-interface Property {
-  readonly name: string
-  readonly check: Check
-}
-
-/** @param declaredCount  how many of the object's properties are declared */
-type SpellingsCheck = (object: JsonObject, declaredCount: number, steps: StepBudget) => void
-
-/**
- * Go and ASP.NET read `Amount` as `amount`, so it must satisfy the same schema, unless it is declared too.
- * The check throws {OtherSpelling}.
- */
-function spellingsCheck(properties: readonly Property[], unchecked: UncheckedKeywords): SpellingsCheck {
-  // Most schemas never meet an undeclared property.
-  const indexes = once(() => ({
-    declared: new Set(properties.map(({ name }) => name)),
-    byCase: new Map(properties.map((property) => [foldCase(property.name), property])),
-  }))
-  const lengthMax = properties.reduce((max, { name }) => Math.max(max, name.length), 0)
-  return (object, declaredCount, steps) => {
-    const names = Object.keys(object)
-    if (names.length === declaredCount) return
-    // V8 must sort the names of a large object.
-    steps.spend(names.length * (names.length > 128 ? 2.5 : 0.5))
-    const { declared, byCase } = indexes()
-    for (const name of names) {
-      const property = name.length > lengthMax || declared.has(name) ? undefined : byCase.get(foldCase(name))
-      if (property && unchecked.assuming(true, property.check, object[name] as Json, steps))
-        throw new OtherSpelling(
-          `must not have an invalid value under another spelling of ${quote(property.name)}`,
-        )
-    }
-  }
+  return propertiesCheck(properties, required, readOnly, node.document, checkOthers)
 }
 
 /** Reading an absent property is ten times slower than `hasOwn` if a client sends many different shapes. */
@@ -191,13 +153,17 @@ function propertiesCheck(
   properties: readonly Property[],
   required: readonly string[],
   readOnly: readonly string[],
-  unchecked: UncheckedKeywords,
+  document: SchemaDocument,
   checkOthers: SpellingsCheck | undefined,
 ): CheckOf<JsonObject> {
   const cost = (properties.length + 3 * required.length + readOnly.length) / lookupsPerStep
   return (object, steps, evaluated) => {
     steps.spend(cost)
-    for (const name of required) if (!Object.hasOwn(object, name)) return missingProperty(name, steps)
+    for (const name of required) {
+      if (Object.hasOwn(object, name)) continue
+      rejectOtherSpelling(object, name, document, steps)
+      return missingProperty(name, steps)
+    }
     let declaredCount = 0
     for (const { name, check } of properties) {
       if (!Object.hasOwn(object, name)) continue
@@ -207,7 +173,7 @@ function propertiesCheck(
       declaredCount++
     }
     checkOthers?.(object, declaredCount, steps)
-    for (const name of readOnly) if (!Object.hasOwn(object, name)) return unchecked.apply()
+    for (const name of readOnly) if (!Object.hasOwn(object, name)) return document.unchecked.apply()
     return undefined
   }
 }

@@ -1,6 +1,7 @@
 // Keywords that apply other schemas to the same value.
 import { isObject } from '../../../../base/json.ts'
 import { attempt, type Check, sequence, violation } from './check.ts'
+import { rejectOtherSpelling } from './other-spellings.ts'
 import type { Compile, SchemaNode } from './schema-node.ts'
 import { unionCheck } from './union-check.ts'
 
@@ -16,13 +17,17 @@ export function combinedChecks(node: SchemaNode, compile: Compile, compileTest: 
     unionCheck(node, 'oneOf', compile),
     negation(node, compileTest),
     conditional(node, compile, compileTest),
-    ...dependent.map(([name, schema]) => ifPresent(name, compile(schema))),
+    ...dependent.map(([name, schema]) => ifPresent(node, name, compile(schema))),
   ]
 }
 
-export function ifPresent(name: string, check: Check): Check {
-  return (value, steps, evaluated) =>
-    isObject(value) && Object.hasOwn(value, name) ? check(value, steps, evaluated) : undefined
+export function ifPresent({ document }: SchemaNode, name: string, check: Check): Check {
+  return (value, steps, evaluated) => {
+    if (!isObject(value)) return undefined
+    if (Object.hasOwn(value, name)) return check(value, steps, evaluated)
+    rejectOtherSpelling(value, name, document, steps)
+    return undefined
+  }
 }
 
 function negation(node: SchemaNode, compileTest: Compile): Check | undefined {

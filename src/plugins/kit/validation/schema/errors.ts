@@ -22,7 +22,7 @@ export class StepsExceeded extends Error {
 }
 
 /**
- * A property has an invalid value under another spelling of its name. This ends the validation, because as a
- * plain violation it would count in favor of the value inside `not` or `if`.
+ * A key in another letter case would escape a property's rules. This ends the validation, because as a plain
+ * violation it would count in favor of the value inside `not` or `if`.
  */
 export class OtherSpelling extends Error {}

@@ -11,7 +11,7 @@ export function objectChecks(node: SchemaNode, compile: Compile) {
   const dependent = Object.entries(dependentRequired ?? {}).filter(([, names]) => Array.isArray(names))
   return [
     propertyCount(node),
-    ...dependent.map(([name, names]) => ifPresent(name, requiredWith(name, names as string[]))),
+    ...dependent.map(([name, names]) => ifPresent(node, name, requiredWith(name, names as string[]))),
     propertyNames(node, compile),
     otherProperties(node, compile),
   ]

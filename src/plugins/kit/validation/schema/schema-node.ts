@@ -1,5 +1,6 @@
 // A schema at its location in a document, with accessors for its subschemas and for the target of its `$ref`.
 import { isObject, type Json, type JsonObject } from '../../../../base/json.ts'
+import { once } from '../../../../base/packages.ts'
 import type { Check } from './check.ts'
 import { UnsupportedSchema } from './errors.ts'
 import { childAt, childPointer, referenceKeys, resolveReference } from './json-pointer.ts'
@@ -47,6 +48,20 @@ export class SchemaDocument {
     this.patterns = new PatternMatchers(options.skipsUnsupportedPatterns)
     if (this.isOpenApi) this.checkDialect(childAt(root, 'jsonSchemaDialect'), '#/jsonSchemaDialect')
   }
+
+  /** Returns the names in every `properties` and `required` of the document. */
+  readonly declaredNames = once(() => {
+    const names = new Set<unknown>()
+    const parts = new Set([this.#root])
+    for (const part of parts) {
+      if (!part || typeof part !== 'object') continue
+      const { properties, required } = part as JsonObject
+      if (isObject(properties)) for (const name of Object.keys(properties)) names.add(name)
+      if (Array.isArray(required)) for (const name of required) names.add(name)
+      for (const inner of Object.values(part)) if (typeof inner === 'object') parts.add(inner)
+    }
+    return names
+  })
 
   /** All schemas of a document are read in one draft, whatever they declare. */
   checkDialect(metaSchemaUri: Json | undefined, pointer: string): void {

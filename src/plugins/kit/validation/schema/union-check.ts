@@ -19,7 +19,8 @@ import {
 } from './discriminator.ts'
 import { StepsExceeded } from './errors.ts'
 import { childPointer } from './json-pointer.ts'
-import type { Compile, SchemaNode } from './schema-node.ts'
+import { rejectOtherSpelling } from './other-spellings.ts'
+import type { Compile, SchemaDocument, SchemaNode } from './schema-node.ts'
 import { type UncheckedKeywords, unproven } from './unchecked-keywords.ts'
 import { typeViolation } from './value-types.ts'
 
@@ -30,7 +31,7 @@ export function unionCheck(node: SchemaNode, keyword: UnionKeyword, compile: Com
   const { unchecked } = node.document
   const union = (among: readonly Check[]) =>
     keyword === 'anyOf' || among.length === 1 ? anyBranch(keyword, among) : oneBranch(among, unchecked)
-  if (discriminator) return oncePerValue(selectBranch(keyword, branches, discriminator, union))
+  if (discriminator) return oncePerValue(selectBranch(node.document, keyword, branches, discriminator, union))
   const check = withRecursionAdvice(keyword, union(branches))
   return declaredProperty(node) === undefined ? check : oncePerValue(check)
 }
@@ -108,6 +109,7 @@ function isOtherConstant({ keyword, location }: SchemaViolation): boolean {
 }
 
 function selectBranch(
+  document: SchemaDocument,
   keyword: UnionKeyword,
   branches: readonly Check[],
   discriminator: Discriminator,
@@ -131,6 +133,7 @@ function selectBranch(
   const comparisonSteps = names.length / 4 + names.join('').length / 16
   return (value, steps, evaluated) => {
     if (!isObject(value)) return tryAll(value, steps, evaluated)
+    rejectOtherSpelling(value, property, document, steps)
     const isPresent = Object.hasOwn(value, property)
     const tag = isPresent ? tagOf(value[property]) : undefined
     steps.spend(1 / 4 + (tag?.length ?? 0) / 256)
