@@ -1,5 +1,5 @@
-// Deletes expired rows, except those that a file has declared. All nodes do this, and skip rows that another
-// one is deleting.
+// Deletes expired rows, except credentials that a configuration file has declared. Every node runs the sweep,
+// and skips rows that another node is deleting.
 import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'

@@ -126,7 +126,7 @@ function fieldsOf(url: string, given: JsonObject): JsonObject {
   }
 }
 
-/** Returns what the service would lose of `url`, or of the fields that are `given` beside it. */
+/** Returns an error message if the service would lose a part of `url`, or a `given` field. */
 function describeLoss(url: string, given: JsonObject): string | undefined {
   const { login, query } = urlParts.exec(url)?.groups ?? {}
   if (login)

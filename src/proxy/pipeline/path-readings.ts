@@ -2,8 +2,8 @@
 // way in which an upstream server may interpret it. All servers agree on plain paths. In other paths, a
 // server may or may not decode bytes, skip empty segments and resolve `..` (RFC 3986, 5.2.4), in any order.
 //
-// `isReadAs` covers these readings, none of which may select another route. `readingsOf` adds those of a
-// servlet container. Ordinary paths have these too, so they only matter for guards and a service's path.
+// `isReadAs` covers these readings, which must all select the same route. `readingsOf` adds the readings of a
+// servlet container. Ordinary paths have such readings too, so only guards and a service's path use them.
 
 /** Matches every path that is not plain. */
 const special = /[%\\]|\/[/.]/

@@ -6,7 +6,7 @@ import { withErrorText } from '../../../base/http/error-templates.ts'
 import type { JsonObject, Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import { described, flag, text } from '../../../model/fields.ts'
-import { gatewayTables } from '../../../model/stored.ts'
+import { gatewayTables, hasExpired } from '../../../model/stored.ts'
 import { lookupBy, type Table } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
 import type { PluginHost } from '../../api/host.ts'
@@ -211,10 +211,6 @@ export function noteAccepted(request: PluginRequest, origin: AcceptedCredential)
 export function originOfCredential(request: PluginRequest): AcceptedCredential | undefined {
   const found = accepted.get(request)
   return found?.credential.id === request.credential?.id ? found : undefined
-}
-
-export function hasExpired({ expires_at }: Row, nowMs: number): boolean {
-  return Boolean(expires_at) && Number(expires_at) <= nowMs
 }
 
 /** @param name  id or username; an id wins */

@@ -29,11 +29,10 @@ const whitespace = [' ', '\t', '\xa0']
  */
 export function hasOtherToken({ headers }: PluginRequest, name: string, token: string): boolean {
   return headers.all(name).some((value) => {
-    const [, claims, signature] = (value.endsWith(token) ? value.slice(0, -token.length) : value).split(
-      '.',
-      3,
-    )
-    if (claims === undefined) return false
+    // On long tokens, `endsWith` is several times slower than this comparison.
+    const rest = value.slice(-token.length) === token ? value.slice(0, -token.length) : value
+    if (!rest.includes('.')) return false
+    const [, claims = '', signature] = rest.split('.', 3)
     return signature !== undefined || /^\s*\{/.test(Buffer.from(claims, 'base64url').toString())
   })
 }

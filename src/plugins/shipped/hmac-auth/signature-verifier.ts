@@ -23,7 +23,7 @@ export interface SignatureRules {
   readonly checkBody?: (request: PluginRequest, signed: ParsedSignature) => BodyCheck
 }
 
-/** The credential, the reason why there is none, or undefined without a signature. */
+/** The credential, a rejection, or undefined without a signature. */
 type Found = Row | Denial | undefined
 
 export class SignatureVerifier {

@@ -14,19 +14,13 @@ import {
   text,
   when,
 } from '../../../model/fields.ts'
-import { tableOf } from '../../../model/stored.ts'
+import { hasExpired, tableOf } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import type { InternalRequest } from '../../api/internal-request.ts'
 import { type AccessTools, andThen } from '../../api/plugin.ts'
 import { skipsAsPreflight } from '../../api/preflight.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import {
-  Authenticator,
-  authenticationFields,
-  Denial,
-  hasExpired,
-  runOnPreflight,
-} from '../../kit/auth/authenticator.ts'
+import { Authenticator, authenticationFields, Denial, runOnPreflight } from '../../kit/auth/authenticator.ts'
 import {
   type ClaimHeaderConfig,
   claimHeaderFields,

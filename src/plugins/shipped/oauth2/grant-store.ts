@@ -1,11 +1,11 @@
 // Stores codes and tokens, and exchanges one for another.
 
 import type { Row } from '../../../base/json.ts'
+import { hasExpired } from '../../../model/stored.ts'
 import type { Table } from '../../../model/tables/define.ts'
 import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
 import type { PluginHost, Where } from '../../api/host.ts'
 import type { AccessTools } from '../../api/plugin.ts'
-import { hasExpired } from '../../kit/auth/authenticator.ts'
 import type { GrantReceiver } from './grant-binding.ts'
 import type { OAuthModel } from './model.ts'
 import type { OAuthConfig } from './oauth2-fields.ts'

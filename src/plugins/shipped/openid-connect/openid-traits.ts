@@ -78,7 +78,7 @@ export const openidTraits: PluginTraits = {
   },
 }
 
-/** Returns what bearer tokens are compared with, if they are accepted and no audience is required. */
+/** Returns the source of the expected audience, if bearer tokens are accepted without `audience_required`. */
 function audienceSourceOf(given: JsonObject): 'client' | 'none' | undefined {
   const config = given as OpenidConfig
   if (!acceptsTokens(config) || requiresAudience(config)) return undefined
