@@ -17,3 +17,6 @@ export const completionChanges = new PerRequest<BodyChange[]>()
 
 /** Set if cors leaves a preflight to the service, so that validators skip it. */
 export const forwardedPreflight = new PerRequest<true>()
+
+/** The header in which correlation-id sends its id, so that proxy-cache leaves it out of the key. */
+export const correlationHeader = new PerRequest<string>()

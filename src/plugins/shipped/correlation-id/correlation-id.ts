@@ -12,6 +12,7 @@ import type { PluginResponse } from '../../api/response.ts'
 import { defineShippedPlugin, takesDraft } from '../../api/shipped.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { PerRequest } from '../../kit/per-request.ts'
+import { correlationHeader } from '../../kit/request-notes.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
 
 const defaultHeaderName = 'Kong-Request-ID'
@@ -105,6 +106,7 @@ export function createIdPhases(host: PluginHost): IdPhases {
       const generate = generators[tools?.explain ? 'uuid' : generator]
       const name = header_name ?? defaultHeaderName
       request.keepHeader?.(name)
+      correlationHeader.set(request, name)
       if (request.headers.all(name).every((id) => id === '')) {
         const id = generatedIds.get(request.incoming) ?? generate(request)
         generatedIds.set(request.incoming, id)

@@ -24,7 +24,13 @@ export function directivesOf(headers: Fields): Directives {
 export function isShareable(headers: Fields): boolean {
   const directives = directivesOf(headers)
   if (directives.has('private') || directives.has('no-store')) return false
-  return !headers.has('set-cookie') || directives.has('public') || directives.has('s-maxage')
+  return !headers.has('set-cookie') || isPublic(headers)
+}
+
+/** True if the service declares that all callers may get the response (RFC 9111, 3.5). */
+export function isPublic(headers: Fields): boolean {
+  const directives = directivesOf(headers)
+  return directives.has('public') || directives.has('s-maxage')
 }
 
 /** How long a response may be served from the cache, according to the service's headers. */
@@ -35,6 +41,8 @@ export interface Freshness {
   readonly initialAgeSeconds: number
   /** True if the response must not be served once it is stale, even to a client that sends `max-stale`. */
   readonly forbidsStale: boolean
+  /** The service's lifetime, if `cache_ttl` cannot extend it: it is over already, or `forbidsStale` is set. */
+  readonly ttlSecondsMax: number | undefined
 }
 
 export function freshnessOf(headers: Fields, nowMs: number): Freshness {
@@ -45,11 +53,13 @@ export function freshnessOf(headers: Fields, nowMs: number): Freshness {
     lifetime === undefined
       ? secondsUntilExpiry(headers, initialAgeSeconds, nowMs)
       : lifetime - initialAgeSeconds
-  return {
-    ttlSeconds: directives.has('no-cache') ? 0 : left,
-    initialAgeSeconds,
-    forbidsStale: ['must-revalidate', 'proxy-revalidate', 's-maxage'].some((name) => directives.has(name)),
-  }
+  const ttlSeconds = directives.has('no-cache') ? 0 : left
+  const forbidsStale = ['must-revalidate', 'proxy-revalidate', 's-maxage'].some((name) =>
+    directives.has(name),
+  )
+  const isStated = lifetime !== undefined || headers.has('expires') || directives.has('no-cache')
+  const isBinding = isStated && (forbidsStale || ttlSeconds <= 0)
+  return { ttlSeconds, initialAgeSeconds, forbidsStale, ttlSecondsMax: isBinding ? ttlSeconds : undefined }
 }
 
 /**

@@ -9,6 +9,8 @@ import type { TypedRowsRequest } from '../../api/internal-request.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { spellingsOf } from '../../kit/header-spelling.ts'
 import { Parameters } from '../../kit/query.ts'
+import { correlationHeader } from '../../kit/request-notes.ts'
+import { isNoise } from './noise-headers.ts'
 
 export interface KeyConfig {
   /** Null or empty: all parameters. */
@@ -17,19 +19,33 @@ export interface KeyConfig {
   readonly ignore_uri_case: boolean | null
 }
 
+export interface CacheKeys {
+  /** For a response that is marked as public. */
+  readonly shared: CacheKey
+  /** For other responses. It also covers `headers.others`, and equals `shared` if there are none. */
+  readonly own: CacheKey
+  /** The names of the headers that the service receives and that count. */
+  readonly headers: Readonly<Record<'always' | 'others', readonly string[]>>
+}
+
 /**
  * @param body    the request body
  * @param groups  the consumer's groups, whose plugins may change the request in any way
  */
-export function cacheKeyOf(
+export function cacheKeysOf(
   request: TypedRowsRequest,
   config: KeyConfig,
   plugin: string,
   body: Buffer,
   groups: readonly Row[],
-): CacheKey {
+): CacheKeys {
   const { incoming, route, service, consumer, credential, callerToken } = request
-  const sent = incoming.headers.toObject()
+  const [sent, forwarded] = [incoming.headers.toObject(), request.headers.toObject()]
+  const idHeader = correlationHeader.get(request)?.toLowerCase()
+  const counted = countedNames(forwarded).filter((name) => name !== idHeader)
+  const { always = [], others = [] } = Object.groupBy(counted, (name) =>
+    identifiesCaller(name) || selectingHeaders.test(name) ? 'always' : 'others',
+  )
   const parts = [
     [
       plugin,
@@ -45,14 +61,24 @@ export function cacheKeyOf(
     // Only cookies that reach the service count, so a route that removes `Cookie` shares responses between
     // browsers.
     cookiesOf(request),
-    headersWhere(sent, identifiesCaller),
-    headersWhere(request.headers.toObject(), (name) => identifiesCaller(name) || selectingHeaders.test(name)),
+    valuesOf(sent, countedNames(sent).filter(identifiesCaller)),
+    valuesOf(forwarded, always),
     config.vary_headers?.flatMap(spellingsOf).map((name) => varyValueOf(request, name)),
   ]
   if (request.variantKey) parts.push([request.variantKey])
   // With `preserve_host`, nothing else shows that a plugin has chosen another server.
   if (request.serviceChanges) parts.push([JSON.stringify(request.serviceChanges)])
-  return SharedCache.keyOf(JSON.stringify(parts))
+  const shared = SharedCache.keyOf(JSON.stringify(parts))
+  const own =
+    others.length > 0 ? SharedCache.keyOf(shared + JSON.stringify(valuesOf(forwarded, others))) : shared
+  return { shared, own, headers: { always, others } }
+}
+
+/** For `troop explain`. */
+export function describeKeys({ headers: { always, others } }: CacheKeys, config: KeyConfig): string {
+  const names = new Set([...always, ...(config.vary_headers ?? []).map((name) => name.toLowerCase())])
+  const parts = ['the URL', 'the body', 'the caller', 'cookies', ...names].join(', ')
+  return `the key has ${parts}${others.length > 0 ? `; unless the response is public, also ${others.join(', ')}` : ''}`
 }
 
 /**
@@ -124,29 +150,31 @@ const analyticsCookie =
   /^(?:_ga|_ga_\w+|_gid|_gat|_g(?:at|ac|cl)_[\w-]+|__utm[a-z]|_fb[pc]|_cl[cs]k|_uet[sv]id|_hj\w+|_pk_[\w.]+)=/
 
 /** Leaves out `Cookie`, which `cookiesOf` reads. */
-function headersWhere(headers: Readonly<Record<string, string>>, isKept: (name: string) => boolean) {
-  const names = Object.keys(headers).filter((name) => name !== 'cookie' && isKept(name))
-  return names.sort().map((name) => [name, headers[name]])
+function countedNames(headers: Readonly<Record<string, string>>): string[] {
+  return Object.keys(headers)
+    .filter((name) => name !== 'cookie' && !isNoise(name))
+    .sort()
 }
 
-/**
- * True for a header or parameter by which a service may distinguish callers. Such services seldom declare
- * that in `Vary`. The key cannot have all headers instead: tracers and load balancers add some that differ in
- * each request.
- */
+/** Of `Forwarded`, only the host and the scheme count. The addresses differ between clients. */
+function valuesOf(headers: Readonly<Record<string, string>>, names: readonly string[]) {
+  return names.map((name) => [
+    name,
+    name === 'forwarded' ? headers[name]?.replace(/\b(?:for|by)=[^;,]*/gi, '') : headers[name],
+  ])
+}
+
+/** True for a header or parameter that can hold a credential. It counts even for a public response. */
 function identifiesCaller(name: string): boolean {
-  return callerWords.test(name) && !notCallerHeaders.test(name)
+  return credentialWords.test(name)
 }
 
-const callerWords =
+const credentialWords =
   /auth|cookie|key|token|secret|passw|session|jwt|credential|signature|cert|user|account|tenant|client.?id|consumer-groups/i
-
-/** These headers match `callerWords`, but differ between the requests of one caller, or between programs. */
-const notCallerHeaders = /user-agent$|^(?:sec-fetch-user|postman-token|idempotency-key|session-.*timeout)$/i
 
 /**
  * Headers that select a representation or a part of the response, or that override a part of the request
  * line.
  */
 const selectingHeaders =
-  /^(?:accept(?:-.*)?|origin|(?:if-)?range|content-(?:type|encoding)|x-forwarded-(?!for$).*|x-(?:original|rewrite)-ur[il]|x-.*method-override)$/
+  /^(?:accept(?:-.*)?|origin|(?:if-)?range|content-(?:type|encoding)|(?:x-)?forwarded.*|x-(?:original|rewrite)-ur[il]|x-.*method-override)$/

@@ -7,6 +7,8 @@ export interface CachedHead extends Freshness {
   readonly headers: Readonly<Record<string, string>>
   /** Headers of the request that the response depends on (`Vary`), with their values. */
   readonly vary: Readonly<Record<string, string>>
+  /** True if the response is stored under `CacheKeys.shared`, for requests with any other headers. */
+  readonly isPublic: boolean
   /** Id of the plugin's row. */
   readonly plugin: string
   readonly storedAtMs: number

@@ -25,7 +25,14 @@ import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forAllProtocols } from '../../kit/schema-fields.ts'
 import { adminRoutes } from './admin-routes.ts'
 import { type Directives, directivesOf, isFresh } from './cache-control.ts'
-import { cacheKeyOf, type KeyConfig, resourceOf, varyValueOf } from './cache-key.ts'
+import {
+  type CacheKeys,
+  cacheKeysOf,
+  describeKeys,
+  type KeyConfig,
+  resourceOf,
+  varyValueOf,
+} from './cache-key.ts'
 import { type CachedResponse, isKept, readResponse, showResponse } from './cached-response.ts'
 import { locatedResources } from './located-resources.ts'
 import { notModified } from './not-modified.ts'
@@ -99,7 +106,7 @@ export const proxyCache = defineShippedPlugin({
         ),
         vary_headers: described(
           list(text({ format: fieldName })),
-          'Additional request headers to include in the cache key.',
+          'Request headers that are always part of the cache key.',
         ),
         response_headers: record({
           age: described({ type: 'boolean', default: true }, 'Sends the `Age` header with cached responses.'),
@@ -181,11 +188,12 @@ function consultCache(
   if (!isCacheable(request, config.request_method, directives)) return undefined
   const { purges } = cache
   const id = tools.plugin.id
-  return andThen(keyOf(request, config, tools), (key) => {
+  return andThen(keysOf(request, config, tools), (keys) => {
+    tools.explain?.(describeKeys(keys, config))
+    const { key, found } = findResponse(cache, keys)
     outcome.key = key
     const version = cache.versionOf(resourceOf(request))
     const epoch = isClustered ? cache.epoch : undefined
-    const found = readResponse(cache, key)
     const storedSeconds = found ? Math.max(0, Math.floor((clock.now() - found.storedAtMs) / 1000)) : 0
     const isUsable =
       found?.version === version &&
@@ -222,20 +230,30 @@ function consultCache(
         request,
         config,
         cache,
-        key,
+        keys,
         purges,
         version,
         epoch,
         plugin: id,
         askedAt: clock.monotonic(),
         nowMs: () => clock.now(),
-        onStored() {
+        onStored(storedKey) {
+          outcome.key = storedKey
           outcome.status = isRefresh ? 'Refresh' : 'Miss'
         },
       }),
     )
     return undefined
   })
+}
+
+/** A service can change whether a response is public, so the newer of the two possible responses counts. */
+function findResponse(cache: SharedCache, { own, shared }: CacheKeys) {
+  const found = readResponse(cache, own)
+  const common = shared === own ? undefined : readResponse(cache, shared)
+  return common?.isPublic && !(found && found.askedAt > common.askedAt)
+    ? { key: shared, found: common }
+    : { key: own, found }
 }
 
 /** The result of the cache lookup, which clients see in response headers. */
@@ -315,10 +333,10 @@ function watchWrite(
   })
 }
 
-function keyOf(request: TypedRowsRequest, config: KeyConfig, { plugin, catalog, groups }: AccessTools) {
+function keysOf(request: TypedRowsRequest, config: KeyConfig, { plugin, catalog, groups }: AccessTools) {
   const { consumer } = request
   return andThen(consumer && groups ? groups.of(catalog, consumer) : [], (rows) =>
-    andThen(bodyOf(request), (body) => cacheKeyOf(request, config, String(plugin.id), body, rows)),
+    andThen(bodyOf(request), (body) => cacheKeysOf(request, config, String(plugin.id), body, rows)),
   )
 }
 

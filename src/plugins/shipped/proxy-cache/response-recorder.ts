@@ -6,8 +6,8 @@ import type { SharedCache } from '../../../base/threads/shared-cache.ts'
 import { appendChunk, type BodyHold } from '../../api/body-hold.ts'
 import { holdBodyOf, type InternalRequest } from '../../api/internal-request.ts'
 import type { PluginHeaders, ResponseObserver } from '../../api/request.ts'
-import { type Freshness, freshnessOf, isShareable } from './cache-control.ts'
-import { resourceOf, varyValueOf } from './cache-key.ts'
+import { type Freshness, freshnessOf, isPublic, isShareable } from './cache-control.ts'
+import { type CacheKeys, resourceOf, varyValueOf } from './cache-key.ts'
 import { type CachedHead, encodeResponse, readResponse } from './cached-response.ts'
 
 export interface StorageConfig {
@@ -22,7 +22,7 @@ export interface RecorderOptions {
   readonly request: InternalRequest
   readonly config: StorageConfig
   readonly cache: SharedCache
-  readonly key: string
+  readonly keys: CacheKeys
   /** The cache's purge counter before the request went upstream. */
   readonly purges: bigint
   /** The resource's version before the request went upstream. */
@@ -35,7 +35,7 @@ export interface RecorderOptions {
   readonly askedAt: number
   readonly nowMs: () => number
   /** Called before the client gets the response. */
-  readonly onStored: () => void
+  readonly onStored: (key: string) => void
 }
 
 /**
@@ -51,9 +51,9 @@ export const defaultTtlSeconds = 300
 
 /** Returns the service's times with `cache_control`, and otherwise those of the configuration. */
 export function configuredFreshness(freshness: Freshness, config: StorageConfig): Freshness {
-  return config.cache_control
-    ? freshness
-    : { ...freshness, ttlSeconds: config.cache_ttl ?? defaultTtlSeconds }
+  if (config.cache_control) return freshness
+  const ttlSeconds = Math.min(config.cache_ttl ?? defaultTtlSeconds, freshness.ttlSecondsMax ?? Infinity)
+  return { ...freshness, ttlSeconds }
 }
 
 /** These statuses depend on the conditions of one request, such as `If-None-Match`. */
@@ -85,6 +85,7 @@ export class ResponseRecorder implements ResponseObserver {
     this.#head = {
       status,
       headers: sharedHeaders(headers, request.method),
+      isPublic: isPublic(headers),
       plugin,
       version,
       epoch,
@@ -95,7 +96,11 @@ export class ResponseRecorder implements ResponseObserver {
       ...freshness,
       vary: Object.fromEntries(vary.filter(Boolean).map((name) => [name, varyValueOf(request, name)])),
     }
-    onStored()
+    onStored(this.#key)
+  }
+
+  get #key(): string {
+    return this.#options.keys[this.#head?.isPublic ? 'shared' : 'own']
   }
 
   onData(chunk: Uint8Array): void {
@@ -111,16 +116,16 @@ export class ResponseRecorder implements ResponseObserver {
   }
 
   onEnd(): void {
-    const { cache, key, purges, request } = this.#options
+    const { cache, purges, request } = this.#options
     if (this.#head && !request.errorEventStatus && !this.#isSuperseded)
-      cache.set(key, encodeResponse(this.#head, this.#chunks), purges)
+      cache.set(this.#key, encodeResponse(this.#head, this.#chunks), purges)
     this.onClose()
   }
 
   /** True if the cache has the response to a later request, which may show a newer state of the service. */
   get #isSuperseded(): boolean {
-    const { cache, key, askedAt } = this.#options
-    return (readResponse(cache, key)?.askedAt ?? askedAt) > askedAt
+    const { cache, askedAt } = this.#options
+    return (readResponse(cache, this.#key)?.askedAt ?? askedAt) > askedAt
   }
 
   /** Drops the recorded body. */

@@ -3,6 +3,7 @@ import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
+import { requestToExplain } from '../../../../src/reports/request-explanation.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { signedToken } from '../../../support/plugins/token.ts'
@@ -189,6 +190,8 @@ describe('proxy-cache', () => {
     ['parameters, if the configured list is empty,', { vary_query_params: [] }, ['/?a=1'], ['/?a=2']],
     ['letter cases in the query', { ignore_uri_case: true }, ['/?code=aB'], ['/?code=Ab']],
     ['URLs with and without ignored parameters', { vary_query_params: ['a'] }, ['/'], ['/?b=1']],
+    ['values of an unknown header', {}, ['/', ['X-Customer-Id', 'ann']], ['/', ['X-Customer-Id', 'eve']]],
+    ['requests without and with an unknown header', {}, ['/'], ['/', ['Remote-Email', 'eve@a.test']]],
     ['ranges', {}, ['/', ['Range', 'bytes=0-3']], ['/']],
   ]
   for (const [what, config, one, other] of separate)
@@ -270,8 +273,8 @@ describe('proxy-cache', () => {
 
   it('ignores headers that differ in each request or between programs', async () => {
     await configure()
-    await plugin.setup.add('correlation-id')
-    const names = ['Traceparent', 'User-Agent', 'Postman-Token', 'X-Forwarded-For']
+    await plugin.setup.add('correlation-id', { header_name: 'X-Flow' })
+    const names = ['Traceparent', 'User-Agent', 'Postman-Token', 'X-Forwarded-For', 'Referer']
     const get = (value: string) =>
       statusOf(
         '/',
@@ -280,9 +283,66 @@ describe('proxy-cache', () => {
     expect([await get('1'), await get('2')]).deep.equal(['Miss', 'Hit'])
   })
 
+  it('compares the host in Forwarded, but not the address', async () => {
+    await configure()
+    await plugin.setup.add('request-transformer', { rename: { headers: ['Via:Forwarded'] } })
+    const statuses = []
+    for (const value of ['for=a;host=a', 'for=b;host=a', 'for=a;host=b'])
+      statuses.push(await statusOf('/', ['Via', value]))
+    expect(statuses).deep.equal(['Miss', 'Hit', 'Miss'])
+  })
+
+  for (const directive of ['public', 's-maxage=60'])
+    it(`shares a response with ${directive} between unknown headers, but not credentials`, async () => {
+      await configure({ vary_headers: ['X-Listed'] })
+      answer({ 'Cache-Control': directive })
+      const statuses = []
+      for (const name of ['X-Org-Id', 'X-Email', 'Authorization', 'X-Api-Key', 'X-Listed'])
+        statuses.push(await statusOf('/', [name, 'a']))
+      expect(statuses).deep.equal(['Miss', 'Hit', 'Miss', 'Miss', 'Miss'])
+    })
+
+  it('does not store the response to a header that Connection has removed under that header', async () => {
+    await configure()
+    await statusOf('/', ['X-Org-Id', 'a', 'Connection', 'X-Org-Id'])
+    expect(await statusOf('/', ['X-Org-Id', 'a'])).equal('Miss')
+  })
+
+  it('serves the newer response once the service has made it public', async () => {
+    await configure({ cache_ttl: 10 })
+    const get = () => statusOf('/', ['X-Org-Id', 'a'])
+    await get()
+    clock.advance(10_000)
+    answer({ 'Cache-Control': 'public' })
+    expect([await get(), await get()]).deep.equal(['Miss', 'Hit'])
+  })
+
+  it('does not keep a response with must-revalidate for longer than its max-age', async () => {
+    await configure()
+    answer({ 'Cache-Control': 'max-age=5, must-revalidate' })
+    expect([await statusOf(), await statusOf()]).deep.equal(['Miss', 'Hit'])
+    clock.advance(5000)
+    expect(await statusOf()).equal('Miss')
+  })
+
+  it('tells troop explain which headers are in the key', async () => {
+    await configure()
+    const headers = { Accept: '*/*', 'X-Org-Id': 'a', 'User-Agent': 'curl' }
+    const question = requestToExplain.parse({ url: 'http://test/', headers })
+    const ports = { plain: 80, tls: 443 }
+    const { plugins } = await plugin.gateway.gateway.explain({ ...question, consumers: undefined, ports })
+    expect(plugins.find(({ name }) => name === 'proxy-cache')?.reason).match(
+      /cookies, accept; unless the response is public, also x-org-id$/,
+    )
+  })
+
   for (const headers of [
     { 'Cache-Control': 'private' },
     { 'Cache-Control': 'no-store' },
+    { 'Cache-Control': 'no-cache' },
+    { 'Cache-Control': 'max-age=0, must-revalidate' },
+    { 'Cache-Control': 'max-age=60', Age: '60' },
+    { Expires: '-1' },
     { 'Set-Cookie': 'sid=1' },
   ])
     it(`stores no response with ${JSON.stringify(headers)}, even without cache_control`, async () => {
