@@ -7,11 +7,16 @@ import { memoize } from '../base/memoize.ts'
 import { defaultOf } from './row.ts'
 import type { Field, Fields } from './schema.ts'
 
+/** Returns the value of an added field in a stored row that lacks it. */
+export function absentValueOf(field: Field): Json {
+  return field.absentValue ?? defaultOf(field)
+}
+
 /** Returns the row as it is stored. */
 export function withoutAddedDefaults(fields: Fields, row: Row): Row {
   const added = addedFields(fields)
   if (added.length === 0) return row
-  const isDefault = (name: string) => isDeepStrictEqual(row[name], defaultOf(fields[name] as Field))
+  const isDefault = (name: string) => isDeepStrictEqual(row[name], absentValueOf(fields[name] as Field))
   // If a `config` both lacks a field and has an unknown one, a node treats it as the configuration of a
   // custom plugin with the same name, and responds with 503 (`isForCustomPlugin`).
   const hasNewField = added.some(([name, field]) => field.isAdded && !field.wasRequired && !isDefault(name))
@@ -30,7 +35,7 @@ export function withoutAddedDefaults(fields: Fields, row: Row): Row {
 export function withAddedDefaults(fields: Fields, row: Row): Row {
   const added = addedFields(fields)
   if (added.length === 0) return row
-  const defaults = added.flatMap(([name, field]) => (field.isAdded ? [[name, defaultOf(field)]] : []))
+  const defaults = added.flatMap(([name, field]) => (field.isAdded ? [[name, absentValueOf(field)]] : []))
   const complete = { ...Object.fromEntries(defaults), ...row }
   for (const [name, field] of added)
     if (row[name] !== undefined) complete[name] = changeRecords(field, row[name], withAddedDefaults)

@@ -39,6 +39,7 @@ const internalAttributes = [
   'isShownIfSet',
   'isAdded',
   'hasNewDefault',
+  'absentValue',
   'wasRequired',
   'isWithoutEffect',
   'mayHoldKey',

@@ -103,6 +103,8 @@ export interface Field extends Constraints {
   readonly isAdded?: boolean
   /** Marks a field whose default differs from the last release's. Exports always include it. */
   readonly hasNewDefault?: boolean
+  /** With `isAdded`, the value of a stored row that lacks the field, if its default has changed since. */
+  readonly absentValue?: Json
   /** With `isAdded`, for a field that a released version has and always stores; see added-fields.ts. */
   readonly wasRequired?: boolean
   /**

@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import { spellingsOf } from '../../base/secret-text.ts'
+import { withAddedDefaults } from '../../model/added-fields.ts'
 import { fillRow } from '../../model/row.ts'
 import { findUnresolvedReference, findUnusableSetting } from '../../model/secrets/unusable-secrets.ts'
 import { embeddedValuesOf, vaultValuesOf } from '../../model/secrets/vault-values.ts'
@@ -30,7 +31,9 @@ export const notInstalled = 'this node does not have the plugin'
  */
 export function completeConfig(plugin: ShippedPlugin, stored: JsonObject): JsonObject {
   const fields = plugin.schema?.fields.config?.fields
-  const complete = fields ? fillRow(fields, stored, () => null) : trimTable(plugin.config, stored)
+  const complete = fields
+    ? fillRow(fields, withAddedDefaults(fields, stored), () => null)
+    : trimTable(plugin.config, stored)
   return isDeepStrictEqual(complete, stored) ? stored : complete
 }
 

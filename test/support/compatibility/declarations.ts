@@ -111,7 +111,7 @@ function checkStorage({ path, parent, entity, field }: Item, released: FieldList
   const before = released.facts.get(path)
   if (before?.isAdded && !field.isAdded) return `${path} must keep added(), since stored rows lack it`
   if (before?.isAdded && !isDeepStrictEqual(before.default, factsOf(field).default))
-    return `${path} must keep its default, since stored rows lack it`
+    return `${path} must keep its default, or have it as absentValue, since stored rows lack it`
   if (before)
     return field.isAdded && !before.isAdded && !field.wasRequired
       ? `${path} is in ${released.version}, so it must not have added()`

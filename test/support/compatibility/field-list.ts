@@ -97,7 +97,7 @@ export function factsOf(field: Field | undefined): Facts {
     ...(field?.required && { required: true }),
     ...((referenceable || embeds) && { referenceable: true }),
     ...(field?.isWithoutEffect && { isWithoutEffect: true }),
-    ...(field?.isAdded && { isAdded: true, default: field.default ?? null }),
+    ...(field?.isAdded && { isAdded: true, default: field.absentValue ?? field.default ?? null }),
     ...(one_of && { one_of }),
   }
 }

@@ -93,7 +93,9 @@ export class Player {
     const type = step.json === undefined ? {} : { 'content-type': 'application/json' }
     const headers = { ...type, ...(mapStrings(step.headers ?? {}, expand) as HeaderValues) }
     const body =
-      step.json === undefined ? step.body && expand(step.body) : this.#placeholders.expandJson(step.json)
+      step.json === undefined
+        ? step.body && expand(step.body)
+        : this.#placeholders.expandJson(withKongsDefaults(step.json))
     const request = { method, path, headers, body }
     if (transport === 'admin') return sendHttp1(adminPort, request)
     if (transport === 'http2') return sendHttp2(tlsPort, request)
@@ -190,4 +192,12 @@ function shownBody(step: Step, transport: Transport, { status = 200, body: text 
 /** statsd also reports the size of shared dictionaries, on a timer. */
 function isRequestMetric(line: string): boolean {
   return line !== '' && !line.includes('shdict')
+}
+
+const hidingPlugins: readonly unknown[] = ['key-auth', 'basic-auth', 'hmac-auth', 'ldap-auth', 'oauth2']
+
+/** Spells out Kong 3.9's `hide_credentials`, as its dumps do, so that the responses stay comparable. */
+function withKongsDefaults(json: Json): Json {
+  if (!isObject(json) || !hidingPlugins.includes(json.name)) return json
+  return { ...json, config: { hide_credentials: false, ...(json.config as JsonObject) } }
 }

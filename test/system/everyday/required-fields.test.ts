@@ -59,6 +59,49 @@ describe('access checks with only their required fields', () => {
     expect(await statusWith('/plain-issuer', issuer.sign({ aud: 'other' }))).equal(200)
   })
 
+  it('key-auth and basic-auth keep the credential from the service, and a limit still counts by it', async () => {
+    await protect('plain-key', 'key-auth')
+    await protect('plain-basic', 'basic-auth')
+    const config = { hour: 1, limit_by: 'header', header_name: 'apikey' }
+    await cluster.write('POST', '/routes/plain-key/plugins', { name: 'rate-limiting', config })
+    for (const key of ['plain-1', 'plain-2'])
+      await cluster.write('POST', '/consumers/plain/key-auth', { key })
+    await cluster.write('POST', '/consumers/plain/basic-auth', { username: 'plain', password: 'word' })
+    const calls = [
+      ['/plain-key', { apikey: 'plain-1' }],
+      ['/plain-key', { apikey: 'plain-2' }],
+      ['/plain-basic', { authorization: `Basic ${btoa('plain:word')}` }],
+    ] as const
+    for (const [path, headers] of calls) {
+      expect((await cluster.two.call(path, { headers })).status).equal(200)
+      expect(cluster.upstream.seen.at(-1)?.headers).not.have.any.keys('apikey', 'authorization')
+    }
+    for (const name of ['hmac-auth', 'ldap-auth', 'oauth2', 'openid-connect']) {
+      const { body } = await cluster.one.askGateway('GET', `/schemas/plugins/${name}`, undefined, asWriter)
+      const { fields } = body.fields.find((field: JsonObject) => field.config).config
+      expect(fields.find((field: JsonObject) => field.hide_credentials).hide_credentials.default, name).true
+    }
+  })
+
+  it('openid-connect stores its new hide_credentials, and an absent one keeps its old meaning', async () => {
+    const config = { issuer: issuer.url, client_id: 'gateway', upstream_access_token_header: 'x-token' }
+    await protect('plain-hidden', 'openid-connect', config)
+    await protect('plain-shown', 'openid-connect', { ...config, hide_credentials: false })
+    const token = issuer.sign()
+    for (const [route, isHidden] of [
+      ['plain-hidden', true],
+      ['plain-shown', false],
+    ] as const) {
+      expect(await statusWith(`/${route}`, token)).equal(200)
+      const { headers } = cluster.upstream.seen.at(-1) ?? expect.fail()
+      expect([headers['x-token'], 'authorization' in headers]).deep.equal([token, !isHidden])
+      const { body } = await cluster.one.askGateway('GET', `/routes/${route}/plugins`, undefined, asWriter)
+      expect(body.data[0].config.hide_credentials).equal(isHidden)
+    }
+    const exported = await cluster.troop('config', 'export')
+    expect(exported).match(/name: plain-shown[\s\S]*?hide_credentials: false/)
+  })
+
   it('cors needs origins for credentials', async () => {
     await cluster.addRoute('plain-cors')
     const add = (config: JsonObject) => tryWrite('/routes/plain-cors/plugins', { name: 'cors', config })

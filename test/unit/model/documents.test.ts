@@ -192,7 +192,14 @@ function withOwnFields(plugin: string, document: JsonObject): JsonObject {
       config: { ...config, fields: [...config.fields, ...(added[plugin] ?? [])] },
     }
   })
-  return withSecretKeyFile({ ...document, fields })
+  return withSecretKeyFile(withHiddenCredentials({ ...document, fields }))
+}
+
+/** Kong hides credentials by default since 3.14. */
+function withHiddenCredentials(document: JsonObject): JsonObject {
+  return JSON.parse(JSON.stringify(document), (name, value) =>
+    name === 'hide_credentials' ? { ...value, default: true } : value,
+  )
 }
 
 /** Kong does not treat the key of a Google service account as a secret. */

@@ -4,6 +4,7 @@
 
 import type { Json, JsonObject, Row } from '../../../base/json.ts'
 import { rejectIfSealed } from '../../../base/sealed-row.ts'
+import { withAddedDefaults } from '../../../model/added-fields.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { findPlaceholderSecrets } from '../../../model/secrets/placeholder-secrets.ts'
 import { hasAllTags, hasExpired, isIssuedRow } from '../../../model/stored.ts'
@@ -124,7 +125,10 @@ export function itemsOf(
       const parentItem = written.get(labels.find(parentKind, row[parentField]))
       const explicitReferences = references.filter(([name]) => !(parentItem && name === parentField))
       const fieldsWithDefaults = kindsWithExplicitDefaults.includes(kind) ? {} : fieldsOf(entity, row)
-      const values = withoutDefaults(fieldsWithDefaults, plainFieldsOf(entity, row))
+      const values = withoutDefaults(
+        fieldsWithDefaults,
+        withAddedDefaults(fieldsWithDefaults, plainFieldsOf(entity, row)),
+      )
       const fields: Record<string, Json> = {
         ...(isBackup || !isNamed || isMentioned ? { id: row.id as string } : proposedId(kind, row, format)),
         ...(kind === 'services' ? withUrl(values, row) : values),

@@ -1,6 +1,7 @@
 // Compares values according to their field types: sets are unordered, and an absent field equals null,
 // or its default if it is `added`.
 import { isObject, type Json, type JsonObject, mapObject, type Row } from '../../../base/json.ts'
+import { absentValueOf } from '../../../model/added-fields.ts'
 import { Fault } from '../../../model/fault.ts'
 import { defaultOf } from '../../../model/row.ts'
 import type { Entity, Field, Fields } from '../../../model/schema.ts'
@@ -35,7 +36,7 @@ export function isSameValue(field: Field | undefined, one: Json = null, other: J
 
 function ownValue(field: Field | undefined, object: JsonObject, name: string): Json | undefined {
   if (Object.hasOwn(object, name)) return object[name]
-  return field?.isAdded ? defaultOf(field) : null
+  return field?.isAdded ? absentValueOf(field) : null
 }
 
 /** Returns the fields of the row's variant, such as a particular plugin, or else the entity's own fields. */

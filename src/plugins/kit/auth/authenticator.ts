@@ -24,8 +24,8 @@ export const authenticationFields = {
     'The id or username of a consumer. Requests without valid credentials proceed as this consumer instead of being rejected.',
   ),
   hide_credentials: described(
-    flag(false),
-    'Removes the credentials from the request, so that they do not reach the service or the logs.',
+    { ...flag(true), hasNewDefault: true },
+    'Removes the credentials from the request, so that they do not reach the service.',
   ),
   realm: described(
     text({ required: false }),

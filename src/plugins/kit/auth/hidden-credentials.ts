@@ -1,5 +1,7 @@
-// Records where `hide_credentials` has removed a credential, so that a validator does not require it.
+// Records where `hide_credentials` has removed a credential, so that a validator does not require it, and a
+// limit can still count by it.
 import type { PluginRequest } from '../../api/request.ts'
+import { spellingIn } from '../header-spelling.ts'
 import { PerRequest } from '../per-request.ts'
 
 /** `Authenticator` drops the entries of a credential that it rejects. */
@@ -23,4 +25,13 @@ export function isHiddenCredential(request: PluginRequest, location: string, nam
   const fold = (text: string) => (location === 'header' ? text.toLowerCase() : text)
   const hidden = hiddenCredentials.get(request) ?? []
   return hidden.some((each) => each.location === location && fold(each.name) === fold(name))
+}
+
+/** Returns a header by which limits and canary tell callers apart. It may be the hidden credential. */
+export function callerHeaderOf(request: PluginRequest, name: string): string | undefined {
+  const value = request.headers.get(spellingIn(request.headers, name))
+  if (value !== undefined) return value
+  const { headers } = request.incoming
+  const spelling = spellingIn(headers, name)
+  return isHiddenCredential(request, 'header', spelling) ? headers.get(spelling) : undefined
 }

@@ -4,7 +4,7 @@ import { described, required, text, when } from '../../../model/fields.ts'
 import { LuaPattern } from '../../../model/regex/lua-pattern.ts'
 import type { EntityCheck } from '../../../model/schema.ts'
 import type { TypedRowsRequest } from '../../api/internal-request.ts'
-import { spellingIn } from '../header-spelling.ts'
+import { callerHeaderOf } from '../auth/hidden-credentials.ts'
 import { fieldName } from '../schema-fields.ts'
 import { subjectIdOrAddress } from './limit-key.ts'
 import { rejectionFields } from './limit-rejection.ts'
@@ -73,7 +73,7 @@ export function identifierOf(
     case 'service':
       return request.service?.id ?? request.clientAddress
     case 'header': {
-      const value = request.headers.get(spellingIn(request.headers, header_name ?? ''))
+      const value = callerHeaderOf(request, header_name ?? '')
       return value === undefined ? request.clientAddress : identifierOfHeader(value, policy)
     }
     case 'path': {

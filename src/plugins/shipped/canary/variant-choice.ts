@@ -7,6 +7,7 @@ import type { NodeHost } from '../../api/node-host.ts'
 import type { TypedTools } from '../../api/node-tools.ts'
 import { andThen } from '../../api/plugin.ts'
 import { aclTable, callerGroups } from '../../kit/auth/caller-groups.ts'
+import { callerHeaderOf } from '../../kit/auth/hidden-credentials.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import type { CanaryConfig } from './canary-schema.ts'
 
@@ -83,7 +84,7 @@ function hashedValue(
   request: TypedRowsRequest,
   { hash, hash_header }: CanaryConfig,
 ): [source: string, value: string] {
-  const value = hash === 'header' && request.headers.get(spellingIn(request.headers, hash_header ?? ''))
+  const value = hash === 'header' && callerHeaderOf(request, hash_header ?? '')
   if (value) return ['header', value]
   const id = hash === 'ip' ? undefined : callerIdOf(request)
   if (id === undefined) return ['address', request.clientAddress]

@@ -28,7 +28,7 @@ export const keyAuth = defineShippedPlugin({
   about: {
     group: 'Authenticate callers',
     purpose: 'Authenticates consumers with an API key.',
-    usualFields: ['key_names', 'hide_credentials'],
+    usualFields: ['key_names'],
   },
   priority: 1250,
   traits: {

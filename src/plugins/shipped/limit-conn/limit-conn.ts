@@ -8,7 +8,7 @@ import { attemptOf } from '../../api/node-tools.ts'
 import type { PermitOptions } from '../../api/permits.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import { spellingIn } from '../../kit/header-spelling.ts'
+import { callerHeaderOf } from '../../kit/auth/hidden-credentials.ts'
 import { type Subject, subjectIdOrAddress } from '../../kit/limits/limit-key.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
 import { RequestPermits } from './request-permits.ts'
@@ -135,7 +135,7 @@ function subjectOf(
 ): string {
   if (by === 'service') return destinationOf(request)
   if (by !== 'header') return subjectIdOrAddress(request, by)
-  const value = request.headers.get(spellingIn(request.headers, header ?? ''))
+  const value = callerHeaderOf(request, header ?? '')
   return value === undefined ? request.clientAddress : `header ${value}`
 }
 

@@ -256,6 +256,7 @@ function openidConfigOf(config: OidcConfig): OpenidConfig {
   const forIntrospection = config.bearer_only === 'yes' ? config.introspection_endpoint_auth_method : null
   return {
     ...defaults,
+    hide_credentials: false,
     issuer: config.discovery,
     client_id: [config.client_id],
     client_secret: [config.client_secret],

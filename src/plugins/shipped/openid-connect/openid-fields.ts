@@ -106,7 +106,7 @@ export const openidFields = {
   ),
   hide_credentials: added(
     described(
-      flag(false),
+      { ...flag(true), hasNewDefault: true, absentValue: false },
       'Removes an accepted bearer token from the request. The service still receives it in `upstream_access_token_header`.',
     ),
   ),

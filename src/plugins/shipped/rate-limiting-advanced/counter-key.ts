@@ -5,7 +5,7 @@ import type { Json } from '../../../base/json.ts'
 import type { PluginRow } from '../../../model/entity-rows.ts'
 import type { UsageRequest } from '../../../model/limit-usage.ts'
 import type { TypedRowsRequest } from '../../api/internal-request.ts'
-import { spellingIn } from '../../kit/header-spelling.ts'
+import { callerHeaderOf } from '../../kit/auth/hidden-credentials.ts'
 import { subjectIdOrAddress } from '../../kit/limits/limit-key.ts'
 import { type Identifier, identifiersOf, type WindowConfig } from './window-fields.ts'
 
@@ -71,7 +71,7 @@ function subjectOf(
     case 'path':
       return request.matchedPath === path ? path : undefined
     case 'header': {
-      const value = request.headers.get(spellingIn(request.headers, header_name ?? ''))
+      const value = callerHeaderOf(request, header_name ?? '')
       return value ? headerSubject(value) : undefined
     }
     default:
