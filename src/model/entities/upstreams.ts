@@ -93,7 +93,7 @@ const passiveChecks = withDefault({
   healthy: withDefault({
     successes: described(
       counter,
-      "If greater than 0, a successful response resets the target's failure count. If 0, successful responses are ignored.",
+      'The number of successful responses to requests still in flight after which a target is healthy again, or 0 for none. A success always resets the failure count.',
     ),
     http_statuses: described(
       statuses(200, 201, 202, 203, 204, 205, 206, 207, 208, 226, 300, 301, 302, 303, 304, 305, 306, 307, 308),

@@ -5,7 +5,7 @@
 /** What a probe or a request shows: a success, or one of three kinds of failure. */
 export type Report = 'success' | 'http' | 'tcp' | 'timeout'
 
-/** How many reports of each kind change the health status. Reports with the limit 0 are ignored. */
+/** How many consecutive reports of each kind change the health status. With the limit 0, they never do. */
 export type ReportLimits = Readonly<Record<Report, number>>
 
 /** The rules that classify responses as healthy or unhealthy. */
@@ -63,7 +63,7 @@ const countMask = 0xff
  * @param limit  0 to 255
  */
 export function applyReport(word: number, report: Report, limit: number): number {
-  if (limit === 0) return word
+  if (limit === 0 && (report !== 'success' || isDown(word))) return word
   const kept = word & removed
   const shift = counterShifts[report]
   const isCounted = isDown(word) === (report === 'success')
@@ -85,11 +85,6 @@ export function isRemoved(word: number): boolean {
 /** True if the address takes requests. */
 export function isAvailable(word: number): boolean {
   return (word & (down | removed)) === 0
-}
-
-/** Returns the counters as one number. */
-export function countsOf(word: number): number {
-  return word & ~(down | removed | onTrial)
 }
 
 /** Returns the word with the given health status, and counters of 0. */

@@ -4,7 +4,7 @@ import type { ConnectionOptions } from 'node:tls'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { AddressFailure, Outage } from '../../reports/cluster-activity.ts'
-import type { Outcome, Report } from './health.ts'
+import { applyReport, isDown, type Outcome, type Report } from './health.ts'
 import { probe } from './probe.ts'
 import { SharedAddressState } from './shared-address-state.ts'
 import type { ProbeSettings } from './upstream-settings.ts'
@@ -44,8 +44,8 @@ export class MonitoredAddress {
   /** Kept after the address has recovered. */
   lastFailure: AddressFailure | undefined
   readonly #context: () => ProbeContext
-  /** The shared health counters after the last probe that failed. */
-  #countsAfterFailedProbe = 0
+  /** A health word (health.ts) that only probes change, while the address is up. */
+  #probeHealth = 0
   #unlistedStatus: number | undefined
   #outages: readonly Outage[] | undefined
   #timer: Timer | undefined
@@ -103,6 +103,7 @@ export class MonitoredAddress {
   /** Starts or ends an outage, according to the current health status. */
   recordHealthChange(by: string, report: Report | undefined): void {
     const { outages } = this
+    this.#probeHealth = 0
     const now = this.#context().clock.now()
     if (!this.shared.isDown) this.#outages = outages.map((outage) => ({ ...outage, to: outage.to ?? now }))
     else if (outages.at(-1)?.to !== null)
@@ -125,7 +126,6 @@ export class MonitoredAddress {
     if (outcome) this.recordOutcome('probe', outcome)
     if (outcome && this.#count(outcome.report)) this.#context().onHealthChange(this, outcome)
     else this.scheduleProbe(startedAt)
-    if (outcome?.report !== 'success') this.#countsAfterFailedProbe = this.shared.counts
   }
 
   #onUnlisted(status: number): void {
@@ -133,21 +133,15 @@ export class MonitoredAddress {
     this.#unlistedStatus = status
   }
 
-  /** Returns true if the report of a probe has changed the health status. */
-  #count(report: Report): boolean {
-    if (report === 'success' && !this.#probeMayResetFailures) return false
-    return this.shared.report(report, this.#context().settings.checks.limits[report])
-  }
-
   /**
-   * Whether a successful probe may reset the failure counters. False while requests are failing and
-   * successful requests reset the counters themselves: a server can pass probes and still fail all requests.
-   * Kong keeps such a server unless several requests fail between two probes.
+   * Returns true if the report of a probe has changed the health status. Failed probes are counted apart from
+   * failed requests, so that neither kind of success hides the other's failures: a server can pass probes and
+   * fail all requests, or fail probes on purpose and still serve.
    */
-  get #probeMayResetFailures(): boolean {
-    const { isDown, counts } = this.shared
-    return (
-      isDown || !this.#context().settings.requestsResetFailures || counts === this.#countsAfterFailedProbe
-    )
+  #count(report: Report): boolean {
+    const limit = this.#context().settings.checks.limits[report]
+    if (this.shared.isDown) return this.shared.report(report, limit)
+    this.#probeHealth = applyReport(this.#probeHealth, report, limit)
+    return isDown(this.#probeHealth) && this.shared.report(report, 1)
   }
 }

@@ -2,7 +2,6 @@
 // its open requests. A trial is a client's request that tests whether an unhealthy address has recovered.
 import {
   applyReport,
-  countsOf,
   isAvailable,
   isDown,
   isOnTrial,
@@ -71,10 +70,6 @@ export class SharedAddressState {
 
   get isOnTrial(): boolean {
     return isOnTrial(Atomics.load(this.#numbers, healthWordIndex))
-  }
-
-  get counts(): number {
-    return countsOf(Atomics.load(this.#numbers, healthWordIndex))
   }
 
   /** Returns true if the health status has changed. */

@@ -21,8 +21,6 @@ export interface ProbeSettings {
   readonly healthyMs: number
   readonly unhealthyMs: number
   readonly checks: Checks
-  /** True if a successful request resets the count of consecutive failures. */
-  readonly requestsResetFailures: boolean
 }
 
 export interface UpstreamSettings {
@@ -43,11 +41,7 @@ export function upstreamSettings(row: Partial<UpstreamRow>, certificate: Row | n
   const { active, passive, threshold } = objectOf(unusable ? null : row.healthchecks)
   const passiveChecks = checksOf(objectOf(passive))
   const hostHeader = row.host_header ?? undefined
-  const probe = {
-    ...probeSettings(objectOf(active)),
-    hostHeader,
-    requestsResetFailures: passiveChecks.limits.success > 0,
-  }
+  const probe = { ...probeSettings(objectOf(active)), hostHeader }
   const { http, tcp, timeout } = passiveChecks.limits
   const hashOn = sourceOf(row, 'hash_on')
   const algorithm = row.algorithm ?? 'round-robin'
@@ -93,9 +87,7 @@ function sourceOf(row: Partial<UpstreamRow>, field: 'hash_on' | 'hash_fallback')
 /** The timeout that is used if the configured timeout is 0. */
 const unlimitedMs = 60_000
 
-function probeSettings(
-  active: Partial<ActiveChecks>,
-): Omit<ProbeSettings, 'hostHeader' | 'requestsResetFailures'> {
+function probeSettings(active: Partial<ActiveChecks>): Omit<ProbeSettings, 'hostHeader'> {
   const seconds = (value: number | null | undefined) => (value ?? 0) * 1000
   return {
     type: active.type ?? 'http',

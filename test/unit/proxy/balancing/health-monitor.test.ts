@@ -280,11 +280,8 @@ describe('HealthMonitor', () => {
     return { server, probe, address: `127.0.0.1:${(server.address() as AddressInfo).port}` }
   }
 
-  for (const [successes, isDown] of [
-    [1, true],
-    [0, false],
-  ] as const)
-    it(`${isDown ? 'takes out' : 'keeps'} a server that responds to probes but fails all requests, if requests reset ${successes ? 'their' : 'no'} failures`, async () => {
+  for (const successes of [1, 0])
+    it(`takes out a server that responds to probes but fails all requests, with successes ${successes}`, async () => {
       const { server, probe, address } = await startServer([200, 200])
       const active = {
         healthy: { interval: 1, successes: 1, http_statuses: [200] },
@@ -297,9 +294,24 @@ describe('HealthMonitor', () => {
       balancer.report(target, { report: 'http', reason: 'a test' })
       await probe()
       balancer.report(target, { report: 'http', reason: 'a test' })
-      expect(target.state.isDown).to.equal(isDown)
+      expect(target.state.isDown).to.equal(true)
       server.close()
     })
+
+  it('keeps a server whose requests fail now and then, until it fails its probes', async () => {
+    const { server, probe, address } = await startServer([503, 503])
+    const active = { healthy: { interval: 1 }, unhealthy: { http_failures: 2, http_statuses: [503] } }
+    update('a', { [address]: 1 }, { healthchecks: { active, passive: passiveChecks(2, 0) } })
+    const { balancer, target } = choose(connect(1), 'a')
+    for (let i = 0; i < 2; i++) {
+      balancer.report(target, { report: 'http', reason: 'a test' })
+      balancer.report(target, { report: 'success' })
+      expect(target.state.isDown).to.equal(false)
+      await probe()
+    }
+    expect(target.state.isDown).to.equal(true)
+    server.close()
+  })
 
   it('marks no server unhealthy whose probes fail now and then, without requests', async () => {
     const { server, probe, address } = await startServer([503, 200, 503, 200, 503, 503])

@@ -21,6 +21,8 @@ class FourStates {
   }
 
   report(report: Report, limit: number): void {
+    // Unlike in Kong, a success resets the failures whatever its limit is.
+    if (report === 'success' && !this.isDown) Object.assign(this.#counts, { http: 0, tcp: 0, timeout: 0 })
     if (limit === 0 || this.state === (report === 'success' ? 'healthy' : 'unhealthy')) return
     this.#counts[report]++
     if (report === 'success') Object.assign(this.#counts, { http: 0, tcp: 0, timeout: 0 })
@@ -65,10 +67,10 @@ describe('the health of an address', () => {
     }
   })
 
-  it('adds up failures over any time if successes are ignored', () => {
-    const pair = [['tcp', 3] as const, ['success', 0] as const]
-    expect(isDown(countAll(0, [...pair, ...pair]))).to.equal(false)
-    expect(isDown(countAll(0, [...pair, ...pair, ...pair]))).to.equal(true)
+  it('counts only consecutive failures, even if successes cannot make it healthy', () => {
+    const [failure, success] = [['tcp', 3] as const, ['success', 0] as const]
+    expect(isDown(countAll(0, [failure, failure, success, failure, failure]))).to.equal(false)
+    expect(isDown(countAll(0, [failure, failure, failure, success]))).to.equal(true)
   })
 
   it('counts up to 255 without touching the other counters', () => {
