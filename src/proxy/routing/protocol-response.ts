@@ -8,7 +8,14 @@ import type { RoutedRequest } from '../pipeline/match.ts'
 import { errorMessage, isGrpcType } from './dialect/error-message.ts'
 import { schemeOf } from './matched-route.ts'
 import { splitHost } from './router/request-attributes.ts'
-import { isForGrpc, type Route } from './router/route.ts'
+import { isForGrpc, type Protocol, type Route } from './router/route.ts'
+
+export function protocolOf(request: RoutedRequest, peerTrust: PeerTrust): Protocol {
+  const { httpVersion, headers } = request.incoming
+  const scheme = schemeOf(request, peerTrust)
+  if (httpVersion !== http2Version || !isGrpcType(headers.get('content-type'))) return scheme
+  return scheme === 'https' ? 'grpcs' : 'grpc'
+}
 
 /** Returns undefined for a request that may pass. */
 export function protocolResponse(

@@ -2,11 +2,27 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import type { Exactness } from '../../../../src/proxy/pipeline/match.ts'
 import { Explanation } from '../../../../src/proxy/routing/router/explanation.ts'
-import type { Route } from '../../../../src/proxy/routing/router/route.ts'
+import type { Protocol, Route } from '../../../../src/proxy/routing/router/route.ts'
 import { RouteIndex } from '../../../../src/proxy/routing/router/route-index.ts'
 import { makeRoute, requestOf } from '../../../support/proxy/routing.ts'
 
 describe('RouteIndex, with random routes', () => {
+  it('gives a tie to the route that lists the protocol, and else to one that accepts it', () => {
+    const lists: Protocol[][] = [['http'], ['https'], ['grpc'], ['grpcs']]
+    fc.assert(
+      fc.property(fc.shuffledSubarray(lists, { minLength: 1 }), (chosen) => {
+        const index = new RouteIndex()
+        for (const [i, protocols] of chosen.entries())
+          index.insert(makeRoute(`${i}`, { paths: ['/'], protocols }))
+        const winnerOf = (protocol: Protocol) =>
+          index.match({ ...requestOf(), protocol })?.route.protocols?.[0]
+        const listed = chosen.flat()
+        expect(listed.map(winnerOf)).deep.equal(listed)
+        if (listed.includes('http') && !listed.includes('https')) expect(winnerOf('https')).equal('http')
+      }),
+    )
+  })
+
   it('finds the same route as a comparison with all of them, through any inserts and removals', () => {
     // Small limits, so that a few routes exercise every form of the index tables.
     const limits = { listMax: 1, samePathMax: 1, mapMax: 2 }
@@ -29,10 +45,11 @@ describe('RouteIndex, with random routes', () => {
             }
           }
           expect(index.size).equal(routes.size)
-          for (const { kong08, ...text } of requests) {
-            const explanation = new Explanation(requestOf(text), { isServed: served, kong08 })
+          for (const { kong08, protocol, ...text } of requests) {
+            const request = { ...requestOf(text), protocol }
+            const explanation = new Explanation(request, { isServed: served, kong08 })
             for (const route of routes.values()) explanation.add(route)
-            expect(index.match(requestOf(text), kong08)?.route.id).equal(explanation.winner?.id)
+            expect(index.match(request, kong08)?.route.id).equal(explanation.winner?.id)
           }
         },
       ),
@@ -75,6 +92,7 @@ const fields: fc.Arbitrary<Omit<Route, 'id'>> = fc.record({
     { nil: null },
   ),
   snis: some(words('s.test', '*.test', 's.test.')),
+  protocols: fc.option(fc.constantFrom(['http'], ['https'], ['grpc'], ['grpc', 'grpcs']), { nil: null }),
   regex_priority: words('0', '1', '2', '-1').map(Number),
   service: fc.option(words('on', 'on', 'off'), { nil: null }),
 })
@@ -89,6 +107,7 @@ const kong08: fc.Arbitrary<Exactness> = fc.record({
 
 const request = fc.record({
   kong08: fc.option(kong08, { nil: undefined, freq: 1 }),
+  protocol: fc.option(fc.constantFrom('http', 'https', 'grpc', 'grpcs'), { nil: undefined }),
   method: words('GET', 'POST'),
   host: fc.option(words('s.test', 'a.s.test', 's.test:81', 'b.test', 'a.b', 's.x.y'), { nil: null }),
   uri: words('/', '/s', '/shop', '/shop/7', '/shops/7/x', '/cart', '/%C3%A9/x', '/c'),
