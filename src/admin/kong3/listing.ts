@@ -1,4 +1,5 @@
 // Pages of rows: `size`, `offset` and `tags`, and the URL of the next page.
+import { stringify } from 'node:querystring'
 import type { Context } from 'koa'
 import { z } from 'zod'
 import { type Json, type JsonObject, tryParseJson } from '../../base/json.ts'
@@ -30,20 +31,13 @@ export function parseTags(ctx: Context): IdPage['tags'] {
 
 /**
  * Returns the members of a page that follow its `data`.
- * @param last   the cursor from which the next request continues; null for the last page
- * @param names  the query parameters to repeat in the URL of the next page
+ * @param last  the cursor from which the next request continues; null for the last page
  */
-export function pageEnd(
-  ctx: Context,
-  last: readonly Json[] | null,
-  names: readonly ('tags' | 'size')[],
-): JsonObject {
+export function pageEnd(ctx: Context, last: readonly Json[] | null): JsonObject {
   if (last === null) return { next: null }
   const offset = Buffer.from(JSON.stringify(last)).toString('base64url')
-  const given = queryOf(ctx)
-  const repeated = names.flatMap((name) => (given[name] === undefined ? [] : [[name, given[name]] as const]))
-  const query = [['offset', offset] as const, ...repeated]
-  const text = query.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('&')
+  const { offset: _, ...repeated } = queryOf(ctx)
+  const text = stringify({ offset, ...repeated })
   return { next: `${ctx.path}?${text}`, offset }
 }
 

@@ -85,7 +85,7 @@ function pageRoute(optionalSource: DataPlaneSource | undefined): AdminOperation 
         .sort((a, b) => (a.id < b.id ? -1 : 1))
       const shown = await source.refresh(rest.slice(0, size))
       const last = rest.length > size ? shown.at(-1) : undefined
-      send(ctx, 200, { data: shown.map(describe), ...pageEnd(ctx, last ? [last.id] : null, ['size']) })
+      send(ctx, 200, { data: shown.map(describe), ...pageEnd(ctx, last ? [last.id] : null) })
     },
   }
 }

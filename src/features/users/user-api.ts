@@ -49,7 +49,7 @@ export class UserApi {
     const page = found.slice(0, size)
     const last = found.length > size ? [page.at(-1)?.id as string] : null
     const shown = page.filter((user) => !this.#hasExpired(user)).map((user) => this.#show(user))
-    return { data: shown, ...pageEnd(ctx, last, ['size']) }
+    return { data: shown, ...pageEnd(ctx, last) }
   }
 
   /** @param key  a name or an id, here and below */

@@ -3,10 +3,11 @@
 // declaration.
 import type { RouterContext } from '@koa/router'
 import type { Json, Row } from '../../../base/json.ts'
+import type { IdPage } from '../../../datastore/rows/store.ts'
 import { consumerGroups, memberships } from '../../../model/entities/consumer-groups.ts'
 import { consumers } from '../../../model/entities/consumers.ts'
 import type { Entity } from '../../../model/schema.ts'
-import { tableOf } from '../../../model/stored.ts'
+import { hasAllTags, tableOf } from '../../../model/stored.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
 import { type AdminOperation, jsonResponse, queryParameter } from '../../server/admin-operation.ts'
 import { entityTag, sendTagged } from '../../server/entity-tag.ts'
@@ -14,7 +15,7 @@ import { send, sendInPieces } from '../../server/reply.ts'
 import { EntityApi, type EntityApiOptions, type WriteHandler } from '../entity-api.ts'
 import type { EntityReader } from '../entity-reader.ts'
 import { parentParameters } from '../entity-routes.ts'
-import { pageEnd, parseOffset, parseSize, queryOf } from '../listing.ts'
+import { pageEnd, parseOffset, parseSize, parseTags, queryOf } from '../listing.ts'
 import { notFoundResponse, rejectWith } from '../rejections.ts'
 
 /** One end of a membership. */
@@ -129,10 +130,11 @@ class MembershipApi {
     const reader = this.#api.readerFor(ctx)
     const owner = await findIn(ctx, reader, this.#own)
     const after = (parseOffset(ctx, ([id]) => isUuid(id))?.[0] ?? null) as string | null
+    const tags = parseTags(ctx)
     const isPaged = after !== null || queryOf(ctx).size !== undefined
-    if (!isPaged) return sendInPieces(ctx, [{ data: this.#readAll(reader, owner), next: null }])
-    const { rows, last } = await this.#readPage(reader, owner, after, parseSize(ctx))
-    send(ctx, 200, { data: rows, ...pageEnd(ctx, last === null ? null : [last], ['size']) })
+    if (!isPaged) return sendInPieces(ctx, [{ data: this.#readAll(reader, owner, tags), next: null }])
+    const { rows, last } = await this.#readPage(reader, owner, after, parseSize(ctx), tags)
+    send(ctx, 200, { data: rows, ...pageEnd(ctx, last === null ? null : [last]) })
   }
 
   async #show(ctx: RouterContext): Promise<void> {
@@ -186,21 +188,31 @@ class MembershipApi {
     return membership ? { id: String(membership.id), other } : rejectWith(notFoundResponse)
   }
 
-  async *#readAll(reader: EntityReader, owner: Row): AsyncGenerator<readonly Row[]> {
+  async *#readAll(reader: EntityReader, owner: Row, tags?: IdPage['tags']): AsyncGenerator<readonly Row[]> {
     for (let after: string | null = null; ; ) {
-      const { rows, last }: Page = await this.#readPage(reader, owner, after, readBatchSize)
+      const { rows, last }: Page = await this.#readPage(reader, owner, after, readBatchSize, tags)
       yield rows
       if (last === null) return
       after = last
     }
   }
 
-  async #readPage(reader: EntityReader, owner: Row, after: string | null, size: number): Promise<Page> {
+  async #readPage(
+    reader: EntityReader,
+    owner: Row,
+    after: string | null,
+    size: number,
+    tags: IdPage['tags'],
+  ): Promise<Page> {
     const { entity, field } = this.#other
     const where = { [this.#own.field]: String(owner.id) }
     const found = await reader.listStored(memberships, { where, after, size: size + 1 })
     const ids = found.slice(0, size).map((membership) => String(membership[field]))
-    const rows = reader.showAll(entity, await this.#api.findByColumn(tableOf(entity), 'id', ids), [])
+    const stored = await this.#api.findByColumn(tableOf(entity), 'id', ids)
+    const isListed = (row: Row) =>
+      !tags ||
+      ('some' in tags ? tags.some.some((tag) => hasAllTags(row, [tag])) : hasAllTags(row, tags.every))
+    const rows = reader.showAll(entity, stored.filter(isListed), [])
     return { rows, last: found.length > size ? String(found[size - 1]?.id) : null }
   }
 }

@@ -55,7 +55,7 @@ export function tagRoutes(
     }
     const page = found.slice(0, size)
     const last = found.length > size ? (page.at(-1)?.end ?? null) : null
-    send(ctx, 200, { data: page.map(({ row }) => row), ...pageEnd(ctx, last, ['size']) })
+    send(ctx, 200, { data: page.map(({ row }) => row), ...pageEnd(ctx, last) })
   }
 
   const responses = {
