@@ -53,11 +53,14 @@ export function originWarning(entry: string): string | undefined {
  * origins.
  */
 export function hasWildcard(entry: string): boolean {
-  return entry.includes('*') && /^[a-z][\w-]*:\/\/(?:\*\.)?[\w.-]+(?::\d+|:\*)?$/i.test(entry)
+  return (
+    entry.includes('*') &&
+    /^[a-z][\w-]*:\/\/(?:(?:\*\.)?[\w.-]+|\[[\da-f]*:[\da-f:.]+\])(?::\d+|:\*)?$/i.test(entry)
+  )
 }
 
 function isPlain(entry: string): boolean {
-  return /^[\w.:/-]+$/.test(entry)
+  return /^[\w.:/-]+$|^\w+:\/\/\[[\da-f]*:[\da-f:.]+\][\d:/]*$/i.test(entry)
 }
 
 function withoutDefaultPort(text: string): string {
@@ -77,7 +80,7 @@ function patternOf(entry: string): (origin: string) => boolean {
  */
 function regexOfWildcard(entry: string): string {
   return withoutDefaultPort(entry.toLowerCase())
-    .replaceAll('.', '\\.')
+    .replace(/[.[\]]/g, '\\$&')
     .replace('*\\.', '(?:[\\w-]+\\.)*')
     .replace(/:\*$/, '(?::\\d+)?')
 }
