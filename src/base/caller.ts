@@ -1,8 +1,8 @@
 // Identifies the caller of a request. Rate limits, canary and the balancer's hashing all use this same rule.
 
 export interface Identified {
-  readonly consumer: { readonly id?: unknown } | null
-  readonly credential: { readonly id?: unknown } | null
+  readonly consumer: { readonly id?: unknown; readonly username?: unknown } | null
+  readonly credential: { readonly id?: unknown; readonly username?: unknown } | null
 }
 
 /**
@@ -12,4 +12,10 @@ export interface Identified {
 export function callerIdOf({ consumer, credential }: Identified): string | undefined {
   const id = consumer?.id ?? credential?.id
   return id == null ? undefined : String(id)
+}
+
+/** Like `callerIdOf`, but prefers a username. A user of a directory or an issuer has no consumer. */
+export function callerNameOf(caller: Identified): string | undefined {
+  const name = (caller.consumer ?? caller.credential)?.username
+  return name == null ? callerIdOf(caller) : String(name)
 }

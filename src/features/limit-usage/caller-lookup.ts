@@ -42,11 +42,14 @@ const credentialSecrets: Readonly<Record<string, readonly string[]>> = {
 export interface FoundCounter extends Pick<UsageRequest, 'caller' | 'subjects'> {
   /** True if a name belongs to no row. It could be a secret that no lookup finds. */
   readonly isNameUnverified: boolean
+  /** True if a name without any usage is most likely a misspelled consumer. */
+  readonly mustBeCounted: boolean
 }
 
 interface Subject {
   readonly value: string
   readonly isUnverified?: boolean
+  readonly mustBeCounted?: boolean
 }
 
 /** The query has the other parts of a compound identifier, unless the plugin itself determines them. */
@@ -73,10 +76,12 @@ export async function findCounter(
     found.set(identifier, await findSubject(lookup, identifier, String(name)))
   }
   const caller = await findSubject(lookup, first, ctx.params.caller as string)
+  const subjects = [caller, ...found.values()]
   return {
     caller: caller.value,
     subjects: Object.fromEntries([...found].map(([identifier, { value }]) => [identifier, value])),
-    isNameUnverified: [caller, ...found.values()].some(({ isUnverified }) => isUnverified),
+    isNameUnverified: subjects.some(({ isUnverified }) => isUnverified),
+    mustBeCounted: subjects.some(({ mustBeCounted }) => mustBeCounted),
   }
 }
 
@@ -94,13 +99,15 @@ async function findSubject(lookup: CallerLookup, identifier: string, name: strin
   const isCredential = identifier === 'credential'
   if (isIP(name)) return { value: isCredential ? name : canonicalHost(name) }
   const id = name.toLowerCase()
-  // A credential such as an OpenID Connect user has no row, and its id can be any text.
-  if (!isCredential && !isUuid(id)) throw notFound()
+  // A credential such as an OpenID Connect user has no row, and its id can be any text. Without a consumer,
+  // it is counted in the consumer's place.
+  const mustBeCounted = !isCredential && !isUuid(id)
+  if (mustBeCounted && identifier !== 'consumer') throw notFound()
   if (isUuid(id) && (await hasCredential(lookup, () => ['id'], id))) return { value: id }
   // The store keeps a caller's name in plain text. No request is counted under this digest.
   if (await hasCredential(lookup, (secrets) => secrets, name))
-    return { value: hash('sha256', `secret ${name}`) }
-  return { value: isCredential ? name : id, isUnverified: true }
+    return { value: hash('sha256', `secret ${name}`), mustBeCounted }
+  return { value: isCredential || mustBeCounted ? name : id, isUnverified: true, mustBeCounted }
 }
 
 /** Some secrets have no index, so looking for them scans their table. */

@@ -125,10 +125,20 @@ async function respondWithUsage(
   }
   const isSecret = limit.identifiers.includes('header')
   if (isSecret && isReader(ctx)) throw secretLookupError("a header's value")
-  const { isNameUnverified, ...counter } = await findCounter(ctx, options, plugin, limit.identifiers)
-  const request = { plugin: String(plugin.id), ...counter, correction }
-  const result = await queryUsage(request, { ...limit, isNameUnverified, isAbandoned: () => !ctx.writable })
-  if (!result) throw new AdminError(503, `The counters for this ${noun} cannot be reached`)
+  const { isNameUnverified, mustBeCounted, ...counter } = await findCounter(
+    ctx,
+    options,
+    plugin,
+    limit.identifiers,
+  )
+  const query = async (correction: UsageRequest['correction']) => {
+    const request = { plugin: String(plugin.id), ...counter, correction }
+    const result = await queryUsage(request, { ...limit, isNameUnverified, isAbandoned: () => !ctx.writable })
+    if (!result) throw new AdminError(503, `The counters for this ${noun} cannot be reached`)
+    return result
+  }
+  if (mustBeCounted && isZero((await query(undefined)).usage)) throw notFound()
+  const result = await query(correction)
   if (correction) {
     const fields = { caller: nameOfActor(actorOf(ctx)), plugin: plugin.id }
     const hidesName = isSecret || (isNameUnverified && result.isUnused)
@@ -139,6 +149,11 @@ async function respondWithUsage(
   if (result.delivery) setDeliveryHeaders(ctx, result.delivery)
   if (result.isUnused) sendWarnings(ctx, [unusedWarning(limit)], logger)
   send(ctx, 200, result.usage)
+}
+
+function isZero(usage: CallerUsage): boolean {
+  const all = [usage.periods ?? {}, ...Object.values(usage.nodes ?? {})]
+  return all.flatMap(Object.values).every(({ spent, reserved }) => spent === 0 && reserved === 0)
 }
 
 /** The warning does not repeat the caller, which may be a secret. */
