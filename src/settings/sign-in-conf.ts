@@ -53,7 +53,7 @@ export function parseSignInConf(raw: unknown): { value: SignInConf } | { reason:
     adminClaim: reader.string('admin_claim', 'email'),
     groupsClaim: reader.strings('authenticated_groups_claim', ['groups']),
     roles: reader.roles(),
-    ...(reader.flag('only_mapped_roles') && { onlyMappedRoles: true }),
+    ...(reader.flag('only_mapped_roles', 'roles' in given) && { onlyMappedRoles: true }),
   }
   const reasons = [...unknownFieldErrors(given), ...reader.errors.values()]
   return reasons.length > 0 ? { reason: reasons.join('; '), remedy } : { value }
@@ -105,8 +105,8 @@ class FieldReader {
     return text
   }
 
-  flag(name: FieldName): boolean {
-    const text = name in this.#given ? String(this.#given[name]) : 'false'
+  flag(name: FieldName, fallback: boolean): boolean {
+    const text = String(name in this.#given ? this.#given[name] : fallback)
     if (!['true', 'false'].includes(text)) this.#fail(name, 'must be true or false')
     return text === 'true'
   }

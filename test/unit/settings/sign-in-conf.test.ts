@@ -41,6 +41,15 @@ describe('the settings of the sign-in to the Admin UI', () => {
           .join('\n'),
     )
 
+  it('let no other group grant a role once roles are mapped', async () => {
+    const isOnlyMapped = async (more: object) =>
+      signInOf((await load(withConf(more))).config)?.onlyMappedRoles
+    const roles = { platform: 'admin' }
+    expect(await isOnlyMapped({ roles })).to.equal(true)
+    expect(await isOnlyMapped({ roles, only_mapped_roles: false })).to.equal(undefined)
+    expect(await isOnlyMapped({ roles: undefined })).to.equal(undefined)
+  })
+
   it('accept only_mapped_roles, and reject a value for it that is not a boolean', async () => {
     const members = Object.entries(conf).map(([name, value]) => `  ${name}: ${value}\n`)
     const file = `admin_gui_auth_conf:\n${members.join('')}  only_mapped_roles: true`
@@ -73,6 +82,7 @@ describe('the settings of the sign-in to the Admin UI', () => {
         ['ann@example.com', 'read-only'],
         ['ann@example.com', 'consumer-admin'],
       ],
+      onlyMappedRoles: true,
     })
     expect(JSON.stringify([maskConfiguration(config), withoutSecrets(config)])).not.to.include('hush')
   })
