@@ -116,13 +116,13 @@ const parts: Readonly<Record<string, Part>> = {
     sources: [
       'src/admin/ui',
       'src/base/http/cookie.ts',
-      'src/plugins/shipped/{compression,cors,openid-connect,session}',
+      'src/plugins/shipped/{compression,cors,openid-connect,proxy-cache,session}',
       'src/base/net/x509',
       'src/proxy/{client-verification.ts,compression,inbound/tls-server.ts}',
       'docs/reference/{listeners,plugins/openid-connect}.md',
     ],
-    needs: ['chromium', 'chromium-headless-shell', 'nginx'],
-    files: ['clients/{page-*,browser,admin-api,compression,openid-connect,client-certificates}'],
+    needs: ['chromium', 'chromium-headless-shell', 'haproxy', 'nginx'],
+    files: ['clients/{page-*,browser,admin-api,cache-hits,compression,openid-connect,client-certificates}'],
   },
   // Keycloak, oauth2-proxy, OpenLDAP, Authlib, Pebble and Vault.
   identity: {
