@@ -260,6 +260,7 @@ export const unsampled: Readonly<Record<string, readonly string[]>> = {
     'PUT under a different parent',
     'argon2id',
     'Targets are listed',
+    'Nested lists',
     '32 levels',
     '`/rbac/users`',
     'Some Admin API errors',
@@ -272,6 +273,8 @@ export const unsampled: Readonly<Record<string, readonly string[]>> = {
     'a fifth of',
   ],
   'it matters only if the server compares the two names': ['does not change [the SNI'],
+  'it changes a default, and stored rows have their value': ['`hide_credentials` defaults to'],
+  'Kong already rejects or misroutes these requests': ['differ only in `protocols`'],
   'it depends on DNS': ['The SRV records for a service', 'expired DNS answer'],
   'it depends on an unusual request or response': [
     'An exception in a JavaScript plugin',
