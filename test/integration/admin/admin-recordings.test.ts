@@ -51,6 +51,12 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'target: POST port 65536',
     'target: POST with scheme',
   ],
+  'Nested lists apply tags': ['target: list by tag'],
+  'The URL of the next page keeps the query': [
+    'reference: list under service, size 1',
+    'list ?username=page-1&size=1',
+    'Accept html on a list',
+  ],
   'Targets are paged like other lists, which refuse this size': ['target: list, size 0'],
   'Troop refuses an offset that holds no id, where Kong sends an empty page': ['list ?offset=e30'],
   'A certificate has its server names on every path': ['reference: certificate of a service: GET'],

@@ -166,11 +166,15 @@ async function followOrders(request: IncomingMessage, received: string, response
 /**
  * Responds with the request that it received, without the usual headers. The header `x-say` changes that,
  * with a JSON object: `status`, `headers`, `body`, and `raw` to add the header names in their original case.
+ * The prefix `x-b3-` before `x-n` or `x-say` is dropped. It keeps these headers out of proxy-cache's key.
  */
 function echo(request: IncomingMessage, body: string, response: ServerResponse): void {
   const { method, url, socket, rawHeaders } = request
-  const say = JSON.parse(String(request.headers['x-say'] ?? '{}'))
-  const fields = Object.entries(request.headers)
+  const received = Object.entries(request.headers).map(
+    ([name, value]) => [name.replace(/^x-b3-(?=x-)/, ''), value] as const,
+  )
+  const say = JSON.parse(String(new Map(received).get('x-say') ?? '{}'))
+  const fields = received
     .filter(([name]) => !usualHeaders.test(name))
     .filter(([name, value]) => name !== 'host' || value !== `127.0.0.1:${socket.localPort}`)
     .map(([name, value]) => [name, Buffer.from(String(value), 'latin1').toString()])

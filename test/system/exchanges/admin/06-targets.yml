@@ -451,7 +451,7 @@
   response:
     status: 200
     headers: { content-type: application/json; charset=utf-8 }
-    body: { data: 1, next: /upstreams/<id 8>/targets?offset=<offset>, offset: <offset> }
+    body: { data: 1, next: /upstreams/<id 8>/targets?offset=<offset>&size=1, offset: <offset> }
 
 - name: "target: list, size 0"
   admin: GET /upstreams/<id 8>/targets?size=0
@@ -474,34 +474,6 @@
           updated_at: <now.ms>
           upstream: { id: <id 8> }
           weight: 9
-        - created_at: <now.ms>
-          id: <id 1130>
-          tags: null
-          target: localhost:<first>
-          updated_at: <now.ms>
-          upstream: { id: <id 8> }
-          weight: 3
-        - created_at: <now.ms>
-          id: <id 1132>
-          tags: null
-          target: w.example:0
-          updated_at: <now.ms>
-          upstream: { id: <id 8> }
-          weight: 100
-        - created_at: <now.ms>
-          id: <id 1133>
-          tags: null
-          target: Up.Example:8000
-          updated_at: <now.ms>
-          upstream: { id: <id 8> }
-          weight: 65535
-        - created_at: <now.ms>
-          id: <id 1134>
-          tags: null
-          target: "[0000:0000:0000:0000:0000:0000:0000:0001]:<upstream>"
-          updated_at: <now.ms>
-          upstream: { id: <id 8> }
-          weight: 0
       next: null
 
 - name: "target: list all"

@@ -240,7 +240,7 @@
           strip_path: true
           tags: null
           updated_at: <now>
-      next: /services/base/routes?offset=<offset>
+      next: /services/base/routes?offset=<offset>&size=1
       offset: <offset>
 
 - name: "reference: the service of a route, by name"

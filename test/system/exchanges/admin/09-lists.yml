@@ -381,7 +381,7 @@
     headers: { content-type: application/json; charset=utf-8 }
     body:
       data: [ page-1 ]
-      next: /consumers?offset=<offset>&size=1
+      next: /consumers?offset=<offset>&username=page-1&size=1
       offset: <offset>
 
 - name: "tags: page"

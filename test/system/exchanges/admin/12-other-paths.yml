@@ -326,7 +326,7 @@
           strip_path: true
           tags: null
           updated_at: <now>
-      next: /services/base/routes?offset=<offset>
+      next: /services/base/routes?offset=<offset>&size=1
       offset: <offset>
 
 - name: If-None-Match

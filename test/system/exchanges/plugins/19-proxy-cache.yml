@@ -46,7 +46,7 @@
 
 - name: "proxy-cache: miss"
   http: GET /
-  headers: { host: cache.test, x-n: "1" }
+  headers: { host: cache.test, x-b3-x-n: "1" }
   response:
     status: 200
     headers: { content-type: application/json, x-cache-key: <key 1>, x-cache-status: Miss }
@@ -58,7 +58,7 @@
 
 - name: "proxy-cache: hit"
   http: GET /
-  headers: { host: cache.test, x-n: "2" }
+  headers: { host: cache.test, x-b3-x-n: "2" }
   response:
     status: 200
     headers:
@@ -74,14 +74,14 @@
 
 - name: "proxy-cache: head is another"
   http: HEAD /
-  headers: { host: cache.test, x-n: "3" }
+  headers: { host: cache.test, x-b3-x-n: "3" }
   response:
     status: 200
     headers: { content-type: application/json, x-cache-key: <key 2>, x-cache-status: Miss }
 
 - name: "proxy-cache: other query parameter"
   http: GET /?b=1
-  headers: { host: cache.test, x-n: "4" }
+  headers: { host: cache.test, x-b3-x-n: "4" }
   response:
     status: 200
     headers: { content-type: application/json, x-cache-key: <key 3>, x-cache-status: Miss }
@@ -93,7 +93,7 @@
 
 - name: "proxy-cache: varying parameter"
   http: GET /?a=1
-  headers: { host: cache.test, x-n: "5" }
+  headers: { host: cache.test, x-b3-x-n: "5" }
   response:
     status: 200
     headers: { content-type: application/json, x-cache-key: <key 4>, x-cache-status: Miss }
@@ -105,7 +105,7 @@
 
 - name: "proxy-cache: varying header"
   http: GET /
-  headers: { host: cache.test, x-n: "6", x-v: "1" }
+  headers: { host: cache.test, x-b3-x-n: "6", x-v: "1" }
   response:
     status: 200
     headers: { content-type: application/json, x-cache-key: <key 5>, x-cache-status: Miss }
@@ -117,7 +117,7 @@
 
 - name: "proxy-cache: post"
   http: POST /
-  headers: { host: cache.test, x-n: "7" }
+  headers: { host: cache.test, x-b3-x-n: "7" }
   body: x
   response:
     status: 200
@@ -130,7 +130,7 @@
 
 - name: "proxy-cache: status 500"
   http: GET /a
-  headers: { host: cache.test, x-say: '{"status":500}' }
+  headers: { host: cache.test, x-b3-x-say: '{"status":500}' }
   response:
     status: 500
     headers: { content-type: application/json, x-cache-key: <key 6>, x-cache-status: Bypass }
@@ -142,7 +142,7 @@
 
 - name: "proxy-cache: status 404"
   http: GET /b
-  headers: { host: cache.test, x-say: '{"status":404}' }
+  headers: { host: cache.test, x-b3-x-say: '{"status":404}' }
   response:
     status: 404
     headers: { content-type: application/json, x-cache-key: <key 7>, x-cache-status: Miss }
@@ -172,7 +172,7 @@
   http: GET /c
   headers:
     host: cache.test
-    x-say: '{"headers":{"content-type":"application/json; charset=utf-8"}}'
+    x-b3-x-say: '{"headers":{"content-type":"application/json; charset=utf-8"}}'
   response:
     status: 200
     headers:
@@ -187,7 +187,7 @@
 
 - name: "proxy-cache: charset again"
   http: GET /c
-  headers: { host: cache.test, x-n: "8" }
+  headers: { host: cache.test, x-b3-x-n: "8" }
   response:
     status: 200
     headers: { content-type: application/json, x-cache-key: <key 8>, x-cache-status: Miss }
@@ -201,7 +201,7 @@
   http: GET /d
   headers:
     host: cache.test
-    x-say: '{"headers":{"set-cookie":"a=1","cache-control":"private"}}'
+    x-b3-x-say: '{"headers":{"set-cookie":"a=1","cache-control":"private"}}'
   response:
     status: 200
     headers:
@@ -230,7 +230,7 @@
 
 - name: "proxy-cache: no-cache ignored"
   http: GET /
-  headers: { host: cache.test, x-n: "9", cache-control: no-cache }
+  headers: { host: cache.test, x-b3-x-n: "9", cache-control: no-cache }
   response:
     status: 200
     headers: { content-type: application/json, x-cache-key: <key 1>, x-cache-status: Miss }
@@ -241,7 +241,7 @@
       body: ""
 
 - http: GET /
-  headers: { host: cache.test, x-n: "10" }
+  headers: { host: cache.test, x-b3-x-n: "10" }
   save: { cache key: headers.x-cache-key }
 
 - name: "proxy-cache: entry"
@@ -270,7 +270,7 @@
 
 - name: "proxy-cache: after delete"
   http: GET /
-  headers: { host: cache.test, x-n: "11" }
+  headers: { host: cache.test, x-b3-x-n: "11" }
   response:
     status: 200
     headers: { content-type: application/json, x-cache-key: <key 1>, x-cache-status: Miss }
@@ -287,7 +287,7 @@
 
 - name: "proxy-cache: after delete all"
   http: GET /
-  headers: { host: cache.test, x-n: "12" }
+  headers: { host: cache.test, x-b3-x-n: "12" }
   response:
     status: 200
     headers: { content-type: application/json, x-cache-key: <key 1>, x-cache-status: Miss }
@@ -337,7 +337,7 @@
 
 - name: "proxy-cache: control: max-age"
   http: GET /2
-  headers: { host: cachecc.test, x-say: '{"headers":{"cache-control":"max-age=60"}}' }
+  headers: { host: cachecc.test, x-b3-x-say: '{"headers":{"cache-control":"max-age=60"}}' }
   response:
     status: 200
     headers: { cache-control: max-age=60, content-type: application/json, x-cache-status: Miss }
@@ -379,7 +379,7 @@
   http: GET /3
   headers:
     host: cachecc.test
-    x-say: '{"headers":{"cache-control":"private, max-age=60"}}'
+    x-b3-x-say: '{"headers":{"cache-control":"private, max-age=60"}}'
   response:
     status: 200
     headers:
@@ -397,7 +397,7 @@
   headers:
     host: cachecc.test
     cache-control: no-store
-    x-say: '{"headers":{"cache-control":"max-age=60"}}'
+    x-b3-x-say: '{"headers":{"cache-control":"max-age=60"}}'
   response:
     status: 200
     headers: { cache-control: max-age=60, content-type: application/json, x-cache-status: Bypass }

@@ -66,6 +66,10 @@
       x-kong-upstream-latency: <ms>
     body: x
 
+# Kong's breaker is open by now. In Troop, the good response has reset the count.
+- http: GET /
+  headers: { host: trip-http.example, x-do: "status=500,body=x" }
+
 - admin: GET /upstreams/trip-http.pool/health
   until: '"health":"UNHEALTHY"'
 
