@@ -9,6 +9,9 @@ import type { LogDestination } from './line-sink.ts'
  */
 export const appendFlags = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK
 
+/** Logs contain addresses and usernames, so only the node's user and group may read a new file. */
+export const logFileMode = 0o640
+
 export class BlockingFile implements LogDestination {
   readonly #path: string
   #fd: number
@@ -17,7 +20,7 @@ export class BlockingFile implements LogDestination {
   constructor(path: string) {
     this.#path = path
     mkdirSync(dirname(path), { recursive: true })
-    this.#fd = openSync(path, appendFlags)
+    this.#fd = openSync(path, appendFlags, logFileMode)
   }
 
   get isFile(): boolean {
@@ -31,7 +34,7 @@ export class BlockingFile implements LogDestination {
   /** @throws the system's error, and keeps the old file */
   reopen(): void {
     const old = this.#fd
-    this.#fd = openSync(this.#path, appendFlags)
+    this.#fd = openSync(this.#path, appendFlags, logFileMode)
     closeSync(old)
   }
 }

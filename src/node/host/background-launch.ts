@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { open } from 'node:fs/promises'
 import { systemClock, withTimeout } from '../../base/clock.ts'
+import { logFileMode } from '../../base/logs/blocking-file.ts'
 import { systemRandom } from '../../base/random.ts'
 import { CouldNotStart, type StartFailureDetails } from './errors.ts'
 import { missingHeapFlags } from './heap-flags.ts'
@@ -43,7 +44,7 @@ export async function launch(options: LaunchOptions): Promise<void> {
   const dir = workingDirAt(options.workingDir)
   if (await prepareWorkingDir(dir.path, systemRandom)) report(`Creating working directory at ${dir.path}`)
   // A separate file: a process can't reopen its standard output after a rotation.
-  const output = await open(dir.outputFile, 'a')
+  const output = await open(dir.outputFile, 'a', logFileMode)
   const entry = process.argv[1] as string
   const args = [
     'start',

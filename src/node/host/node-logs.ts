@@ -3,7 +3,7 @@
 import { access, constants, mkdir, open, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { systemClock } from '../../base/clock.ts'
-import { appendFlags } from '../../base/logs/blocking-file.ts'
+import { appendFlags, logFileMode } from '../../base/logs/blocking-file.ts'
 import { LineBuffer, type WriteLines } from '../../base/logs/line-buffer.ts'
 import { LogThreshold } from '../../base/logs/log-threshold.ts'
 import { type LogFile, type Logger, openLog, silentLogger } from '../../base/logs/logger.ts'
@@ -86,5 +86,5 @@ async function createFile(path: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true })
   // An existing path may be a named pipe, and its reader would treat the close as end of file.
   if (await stat(path).catch(() => undefined)) return access(path, constants.W_OK)
-  await (await open(path, appendFlags, 0o644)).close()
+  await (await open(path, appendFlags, logFileMode)).close()
 }

@@ -113,6 +113,15 @@ describe('embedded Postgres', () => {
     )
   })
 
+  it('does not log the value of a duplicate key', async () => {
+    const address = await user().start()
+    await query(address, 'create table keys (key text unique)')
+    await failure(query(address, "insert into keys select 'ses' || 'ame' from generate_series(1, 2)"))
+    expect(await readFile(join(dir, 'log'), 'utf8'))
+      .to.include('duplicate key')
+      .and.not.to.include('sesame')
+  })
+
   it("starts Postgres whatever libpq's environment variables are set to @slow", async () => {
     process.env.PGSSLMODE = 'require'
     try {

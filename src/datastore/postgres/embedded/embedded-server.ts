@@ -78,6 +78,8 @@ const defaultSettings = {
   // These two settings save four processes, which only asynchronous reads and subscriptions need.
   io_method: 'sync',
   max_logical_replication_workers: '0',
+  // The details of an error quote values, such as a duplicate API key.
+  log_error_verbosity: 'terse',
   [lockMarkerSetting]: 'on',
 }
 

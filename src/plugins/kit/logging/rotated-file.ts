@@ -3,7 +3,7 @@
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
-import { appendFlags } from '../../../base/logs/blocking-file.ts'
+import { appendFlags, logFileMode } from '../../../base/logs/blocking-file.ts'
 import type { LogDestination } from '../../../base/logs/line-sink.ts'
 
 /** Interval of the check whether the file was moved away. A rotation loses no lines. */
@@ -48,7 +48,7 @@ export class RotatedFile implements LogDestination {
       this.#checkedAt = now
       if (this.#handle && (await this.#isMoved(this.#handle))) await this.close()
     }
-    this.#handle ??= await open(this.#path, appendFlags, 0o644)
+    this.#handle ??= await open(this.#path, appendFlags, logFileMode)
     return this.#handle
   }
 

@@ -56,7 +56,7 @@ describe('file-log', () => {
       expect(records[0]).deep.include({ client_ip: '127.0.0.1' })
       expect(records[0].request.headers).include({ 'x-mine': 'mine' })
       expect(records[0]).have.property(model.isApi ? 'api' : 'service')
-      expect((await stat(path)).mode & 0o777).equal(0o644 & ~process.umask())
+      expect((await stat(path)).mode & 0o777).equal(0o640 & ~process.umask())
     })
   })
 
