@@ -1,5 +1,8 @@
 // Removes known secrets from strings.
 
+/** Stands for a secret in logs. */
+export const redacted = 'REDACTED'
+
 /** A shorter value, such as `eu` or `none`, also occurs by chance inside other words. */
 export const secretCharsMin = 8
 
@@ -64,7 +67,7 @@ export interface WithSecrets {
 
 /** Replaces the vault values that plugins have read for a request. */
 export function withoutSecrets(text: string, { secrets }: WithSecrets): string {
-  return secrets ? replaceSecrets(text, secrets, 'REDACTED') : text
+  return secrets ? replaceSecrets(text, secrets, redacted) : text
 }
 
 /** An encoded character, such as `%20`, ends a word too. */

@@ -24,9 +24,16 @@ export interface PluginTraits extends EditionDefaults {
   readonly admitsBySecret?: boolean
   /**
    * Returns the headers, query parameters and body fields in which a plugin that identifies callers looks for
-   * credentials, so that no AI provider gets them. Default: those of HTTP authentication, OAuth and sessions.
+   * credentials, so that no log or AI provider gets them. Default: those of HTTP authentication, OAuth and
+   * sessions.
    */
   readonly credentialNames?: (config: JsonObject) => readonly string[]
+  /**
+   * Returns the headers and query parameters in which the plugin may send a secret to the service, so that
+   * logs mask them.
+   * @param isSecret  true for a name under which a client may send a credential
+   */
+  readonly sentSecretNames?: (config: JsonObject, isSecret: (name: string) => boolean) => readonly string[]
   /**
    * Returns why a configuration would admit too much. Writes reject it. If it is stored anyway, the plugin
    * must run it safely, and `troop status` reports it.

@@ -99,7 +99,7 @@ export const accessScope: Scope = {
       'model/tables/masks',
       'plugins/api/{request-secrets,secret-links}',
       'plugins/shipped/ai-proxy/gateway-credentials',
-      'proxy/access-log/secret-parameters',
+      'proxy/access-log/secret-names',
       'proxy/dry-run/masked-config',
     ],
     tests: [
@@ -113,7 +113,7 @@ export const accessScope: Scope = {
       'unit/model/tables/masks',
       'unit/plugins/api/request-secrets',
       'unit/plugins/shipped/gateway-credentials',
-      'unit/proxy/access-log/secret-parameters',
+      'unit/proxy/access-log/secret-names',
       'integration/admin/declarative/configuration',
       'integration/admin/history/change-history',
       'integration/admin/{admin-events,admin-rights,placeholder-secrets}',

@@ -5,8 +5,8 @@ const [space, percent, plus] = [0x20, 0x25, 0x2b]
 
 /** Parses a query string or form: `a=1&a=2&b` as `{ a: ['1', '2'], b: true }`. */
 export function parseQuery(query: string | undefined): { [name: string]: Json } {
-  const values: { [name: string]: Json } = Object.create(null)
   if (query === undefined) return {}
+  const values: { [name: string]: Json } = Object.create(null)
   for (const part of query.split('&')) {
     if (part === '') continue
     const equalsAt = part.indexOf('=')

@@ -63,7 +63,7 @@ export class JsonWriter {
   }
 
   /** Returns a member of an object, after a comma unless it is the first. */
-  member(index: number, name: string, value: unknown, encode = jsonOf): string {
+  member(index: number, name: string, value: unknown, encode: (value: unknown) => string = jsonOf): string {
     this.#memberWriters[index] ??= new JsonWriter()
     const writer = this.#memberWriters[index]
     if (writer.#name !== name) {
@@ -95,8 +95,9 @@ export class JsonWriter {
   }
 }
 
-/** Saves the slow call of `JSON.stringify` for numbers and printable ASCII. */
-export function jsonOf(value: unknown): string {
+/** Saves the slow call of `JSON.stringify` for numbers and printable ASCII, and of `decode` too. */
+export function jsonOf(value: unknown, decode?: (text: string) => string): string {
   if (Number.isFinite(value)) return String(value)
-  return typeof value === 'string' && !/[^ !#-[\]-~]/.test(value) ? `"${value}"` : JSON.stringify(value)
+  if (typeof value !== 'string') return JSON.stringify(value)
+  return /[^ !#-[\]-~]/.test(value) ? JSON.stringify(decode?.(value) ?? value) : `"${value}"`
 }

@@ -7,13 +7,14 @@ import {
   editHeaders,
   editQuery,
   editsHeaders,
+  sentSecretNames,
 } from '../../plugins/shipped/request-transformer/request-edits.ts'
 import { editFields, editsBy } from './edit-fields.ts'
 
 export const requestTransformer = defineShippedPlugin({
   name: 'request-transformer',
   priority: 800,
-  traits: { plainFields: ['remove'], guardsHeaders: editsHeaders },
+  traits: { plainFields: ['remove'], guardsHeaders: editsHeaders, sentSecretNames },
   foresees: true,
   config: editFields({
     headers: 'headers, including `Host`',

@@ -29,6 +29,11 @@ export interface InternalRequest extends PluginRequest {
   accessSnapshots?: readonly AccessSnapshot[]
   /** The vault values that plugins have read for the request; see request-secrets.ts. */
   secrets?: readonly string[]
+  /** Set in the phase `log`. The response headers have their real values, unlike those of the record. */
+  completed?: {
+    readonly responseHeaders: Pick<PluginHeaders, 'toObject'>
+    readonly secretNames: { maskUrl(url: string): string }
+  }
   /** True if a plugin has let the request pass unchecked; see preflight.ts. */
   hasSkippedCheck?: boolean
   /** Set if an AI provider's stream has status 200, but reports a failure with this meaning in an event. */

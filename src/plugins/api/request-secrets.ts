@@ -15,6 +15,11 @@ export function noteSecrets(request: InternalRequest, spellings: readonly string
   request.secrets = request.secrets ? longestFirst([...request.secrets, ...spellings]) : spellings
 }
 
+/** Masks the credentials and vault values in a path or URL of a request, in the phase `log`. */
+export function maskedUrl(url: string, request: InternalRequest): string {
+  return withoutSecrets(request.completed?.secretNames.maskUrl(url) ?? url, request)
+}
+
 /** A service can repeat a secret in its response, as in the `Location` of a redirect. */
 function redactRecord(record: LogRecord, request: InternalRequest): void {
   const redact = (part: Json | undefined, ...names: string[]) => {

@@ -1,7 +1,8 @@
-// The headers in a log record: names in lower case, and repeated fields joined.
+// The headers in a log record: names in lower case, secrets masked, and repeated fields joined.
 import { type JsonObject, setMember } from '../../base/json.ts'
 import { type JsonWriter, jsonOf, LazyPart } from '../../base/logs/record-draft.ts'
-import { type HeaderName, headerFlags } from '../http/field-names.ts'
+import { redacted } from '../../base/secret-text.ts'
+import type { SecretNames } from '../access-log/secret-names.ts'
 import type { Headers } from '../http/headers.ts'
 import { readableText } from '../http/readable-text.ts'
 
@@ -10,12 +11,12 @@ const writtenFieldsMax = 64
 
 export class LoggedHeaders extends LazyPart {
   readonly #headers: Headers
-  readonly #hidesCredentials: boolean
+  readonly #secretNames: SecretNames
 
-  constructor(headers: Headers, { hidesCredentials = false } = {}) {
+  constructor(headers: Headers, secretNames: SecretNames) {
     super()
     this.#headers = headers
-    this.#hidesCredentials = hidesCredentials
+    this.#secretNames = secretNames
   }
 
   toObject(wanted?: string): JsonObject {
@@ -23,8 +24,8 @@ export class LoggedHeaders extends LazyPart {
     for (const { header, value } of this.#headers.fields) {
       const name = header.lower
       if (wanted !== undefined && name !== wanted) continue
-      const before = Object.hasOwn(object, name) ? `${object[name]}, ` : ''
-      setMember(object, name, this.#isHidden(header) ? 'REDACTED' : before + readableText(value))
+      const before = Object.hasOwn(object, name) && object[name] !== redacted ? `${object[name]}, ` : ''
+      setMember(object, name, before + readableText(this.#secretNames.maskHeader(name, value)))
     }
     return object
   }
@@ -33,14 +34,11 @@ export class LoggedHeaders extends LazyPart {
     if (!hasMemberPerField(this.#headers)) return JSON.stringify(this.toObject())
     let text = ''
     let index = 0
-    for (const { header, value } of this.#headers.fields)
-      text += writer.member(index++, header.lower, this.#isHidden(header) ? 'REDACTED' : value, readableJson)
+    for (const { header, value } of this.#headers.fields) {
+      const masked = this.#secretNames.maskHeader(header.lower, value)
+      text += writer.member(index++, header.lower, masked, readableJson)
+    }
     return `{${text}}`
-  }
-
-  #isHidden({ flags, lower }: HeaderName): boolean {
-    if (!this.#hidesCredentials || (flags & headerFlags.authentication) === 0) return false
-    return lower === 'authorization' || lower === 'proxy-authorization'
   }
 }
 
@@ -59,4 +57,4 @@ function hasMemberPerField(headers: Headers): boolean {
   })
 }
 
-const readableJson = (value: unknown) => jsonOf(readableText(value as string))
+const readableJson = (value: unknown) => jsonOf(value, readableText)

@@ -1,3 +1,4 @@
+import { SecretNames } from '../../../src/proxy/access-log/secret-names.ts'
 import type { EndedRequest } from '../../../src/proxy/stats/ended-request.ts'
 
 let count = 0
@@ -10,6 +11,7 @@ export function endedRequest(
 ): EndedRequest {
   count++
   return {
+    secretNames: new SecretNames(),
     receivedAt: count,
     endedAt: count + 1,
     durationMs: 1,

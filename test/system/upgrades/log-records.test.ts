@@ -155,6 +155,8 @@ function linesOf(node: NodeProcess): string[] {
 
 const varyingNumbers = /("(?:kong|proxy|request|receive|started_at|balancer_start(?:_ns)?)":)\d+/g
 const varyingHeaders = /("(?:date|via|server|x-forwarded-port|x-kong-\w+-latency)":)"[^"]+"/g
+/** 0.5.0 does not mask these. */
+const credentials = /("(?:apikey|cookie)":)"(?:[^"\\]|\\.)*"/g
 const requestIds = /"[\da-f]{32}"|(?<="(?:x-id|correlation_id)":)"[\da-f-]{36}"/g
 /** The size of a response includes the varying headers. */
 const responseSize = /[1-9]\d*(?=\},"latencies")/
@@ -163,6 +165,7 @@ const responseSize = /[1-9]\d*(?=\},"latencies")/
 function normalizedLinesOf(node: NodeProcess): string[] {
   return linesOf(node)
     .map((line) => line.replace(varyingNumbers, '$1…').replace(varyingHeaders, '$1…'))
+    .map((line) => line.replace(credentials, '$1…'))
     .map((line) => line.replace(requestIds, '…').replace(responseSize, '…'))
     .sort()
 }

@@ -4,7 +4,7 @@ import { encodeJson } from '../modules/json.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { endCall, type LuaLibrary } from '../runtime/library.ts'
 import { LuaTable, type LuaValue } from '../runtime/values.ts'
-import { toBytes, toText } from '../strings.ts'
+import { toText } from '../strings.ts'
 import { statusCode, text } from './arguments.ts'
 import { beforeHead, during, type PdkContext, withResponse } from './context.ts'
 import {
@@ -63,12 +63,12 @@ export function sourceOf({ record, request, response }: RequestState): string {
   return response.head?.source ?? (record?.source === 'upstream' ? 'service' : 'exit')
 }
 
-export function responseFieldsOf({ record, response }: RequestState): Fields {
-  if (response.head || !record) return response
-  const headers = new Map(Object.entries((record.response as JsonObject).headers as JsonObject))
+export function responseFieldsOf({ request, response }: RequestState): Fields {
+  if (response.head || !request.completed) return response
+  const headers = request.completed.responseHeaders.toObject()
   return {
-    names: () => [...headers.keys()],
-    all: (name) => [headers.get(name.toLowerCase()) ?? []].flat().map((value) => toBytes(String(value))),
+    names: () => Object.keys(headers),
+    all: (name) => [headers[name.toLowerCase()] ?? []].flat(),
     put() {},
   }
 }

@@ -39,7 +39,7 @@ export function presentedClient({ request, parameters, config, model }: Endpoint
 }
 
 /** Clients that follow RFC 6749 use `Authorization`, and Kong clients use the configured header. */
-export function clientHeaders({ auth_header_name }: OAuthConfig): string[] {
+function clientHeaders({ auth_header_name }: OAuthConfig): string[] {
   const configured = String(auth_header_name ?? 'authorization').toLowerCase()
   return [...new Set(['authorization', ...spellingsOf(configured)])]
 }

@@ -2,13 +2,12 @@
 import type { PluginHost } from '../../api/host.ts'
 import type { PluginAnswer } from '../../api/request.ts'
 import { authorize } from './authorize.ts'
-import { clientHeaders } from './client.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
 import type { Endpoint } from './endpoints.ts'
 import { GrantStore } from './grant-store.ts'
 import { issueToken } from './issue.ts'
 import type { OAuthModel } from './model.ts'
-import { readParameters, redactSecrets } from './parameters.ts'
+import { readParameters } from './parameters.ts'
 
 const endpoints: Readonly<Record<Endpoint, (context: EndpointRequest) => Promise<PluginAnswer>>> = {
   authorize,
@@ -28,15 +27,7 @@ export class EndpointServer {
     endpoint: Endpoint,
     context: Pick<EndpointRequest, 'request' | 'plugin' | 'config' | 'catalog' | 'once'>,
   ): Promise<PluginAnswer> {
-    const common = { model: this.#model, grants: this.#grants }
-    try {
-      return await endpoints[endpoint]({
-        ...context,
-        ...common,
-        parameters: await readParameters(context.request, this.#model),
-      })
-    } finally {
-      redactSecrets(context.request, clientHeaders(context.config))
-    }
+    const parameters = await readParameters(context.request, this.#model)
+    return endpoints[endpoint]({ ...context, model: this.#model, grants: this.#grants, parameters })
   }
 }

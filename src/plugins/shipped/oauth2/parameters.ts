@@ -1,7 +1,7 @@
 // Parameters of the endpoints (RFC 6749, 3.1 and 3.2), from the body or the query string.
 import type { PluginRequest } from '../../api/request.ts'
 import { bodyReader, type NamedValues } from '../../kit/editing/named-values.ts'
-import { queryValues, withoutParameter } from '../../kit/query.ts'
+import { queryValues } from '../../kit/query.ts'
 
 const commonNames = [
   'response_type',
@@ -31,17 +31,6 @@ export interface OAuthParameters {
 
 /** Parameters are short, so larger bodies are rejected. */
 const bodyBytesMax = 64 * 1024
-
-/** The parameters that must not appear in logs. */
-const secrets = [
-  'client_secret',
-  'provision_key',
-  'code',
-  'refresh_token',
-  'password',
-  'access_token',
-  'code_verifier',
-]
 
 export interface ParameterRules {
   readonly hasPkce: boolean
@@ -76,12 +65,6 @@ function collectParameters(
     values[name] = value
   }
   return { values, error }
-}
-
-/** Removes secrets from the request, which is logged although it does not go upstream. */
-export function redactSecrets(request: PluginRequest, headerNames: readonly string[]): void {
-  for (const name of secrets) request.query = withoutParameter(request.query, name)
-  for (const name of headerNames) request.headers.remove(name)
 }
 
 function parameterValues(name: string, form: NamedValues | undefined, query: string | undefined): string[] {

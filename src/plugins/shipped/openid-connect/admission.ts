@@ -22,7 +22,6 @@ import { headerValue } from '../../kit/auth/identity.ts'
 import { endSessionAt } from '../../kit/auth/login-limit.ts'
 import type { FailureLog } from '../../kit/failure-log.ts'
 import type { Caller } from '../../kit/openid/issuer-client.ts'
-import { redactTokens } from './redaction.ts'
 import { requirements, type Settings } from './settings.ts'
 import { callerNameOf } from './token-kinds.ts'
 
@@ -39,11 +38,6 @@ interface Admission {
   readonly groups: readonly string[] | null
   readonly claimValues: ClaimValues
   readonly headers: readonly Header[]
-  /**
-   * The names of the headers that contain a token and must be redacted, except `Authorization`, which log
-   * records never include.
-   */
-  readonly tokenNames: readonly string[]
 }
 
 const { consumers } = gatewayTables
@@ -80,9 +74,6 @@ const admissionsOf = memoize((settings: Settings) =>
       groups: groupsPath.length > 0 && !areLeftOut ? claimValuesAt(claims, groupsPath) : null,
       claimValues,
       headers,
-      tokenNames: headers.flatMap(([name, value]) =>
-        name.toLowerCase() !== 'authorization' && hasToken(value, caller) ? name : [],
-      ),
     }
   }),
 )
@@ -134,10 +125,9 @@ export function continueSession(
 }
 
 function passHeaders(request: PluginRequest, caller: Caller, settings: Settings): undefined {
-  const { claimValues, headers, tokenNames } = admissionsOf(settings)(caller)
+  const { claimValues, headers } = admissionsOf(settings)(caller)
   noteVerifiedClaims(request, claimSourceOf(settings), claimValues)
   for (const [name, value] of headers) request.headers.set(name, value)
-  if (tokenNames.length > 0) redactTokens(request, tokenNames)
   request.callerToken = caller.accessToken
 }
 
@@ -165,10 +155,6 @@ function withUserInfoFirst(caller: Caller): Caller {
 function personOf({ sub, preferred_username, name, email }: JsonObject): Row {
   const members = Object.entries({ sub, preferred_username, name, email, username: preferred_username })
   return Object.fromEntries(members.filter(([, value]) => typeof value === 'string')) as Row
-}
-
-function hasToken(value: string, { accessToken, idToken }: Caller): boolean {
-  return value === idToken || value.endsWith(headerValue(accessToken))
 }
 
 function forbidden(message: string): Refusal {

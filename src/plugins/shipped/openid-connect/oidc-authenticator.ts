@@ -23,7 +23,6 @@ import { AccessTokens, hideToken, tokensOf } from './access-tokens.ts'
 import { admit, continueSession } from './admission.ts'
 import { applySecrets, type Reply, redirect } from './cookies.ts'
 import { Logout } from './logout.ts'
-import { redactReply } from './redaction.ts'
 import { Refresher } from './refresher.ts'
 import { RejectionLog } from './rejection-log.ts'
 import { coversOptions, requestedOptionsOf } from './requested-options.ts'
@@ -286,7 +285,6 @@ export class OidcAuthenticator {
     // A code or a logout works only once.
     const { answer, cookies } = await tools.once(`reply ${settings.issuer}`, createReply)
     this.#cookies.set(request, cookies)
-    redactReply(request)
     return answer
   }
 }

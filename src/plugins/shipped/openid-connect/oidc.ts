@@ -167,6 +167,7 @@ export const oidc = defineShippedPlugin({
   traits: {
     role: 'identifies',
     describeStricterCheck: (config) => describeStricterCheck(config as OidcConfig),
+    sentSecretNames: ({ access_token_header_name: name }) => [String(name)],
     plainFields: [
       'discovery',
       'introspection_endpoint',

@@ -1,5 +1,5 @@
 // The traits of openid-connect, which secret masking, undo and configuration files need.
-import type { JsonObject } from '../../../base/json.ts'
+import { type JsonObject, stringsIn } from '../../../base/json.ts'
 import { anyValue, equals } from '../../../model/edition-defaults.ts'
 import type { PluginTraits } from '../../../model/plugin-traits.ts'
 import { clientIdOf } from '../../kit/openid/issuer-settings.ts'
@@ -9,6 +9,8 @@ import { acceptsTokens, requiresAudience } from './settings.ts'
 export const openidTraits: PluginTraits = {
   role: ({ consumer_claim }) =>
     (consumer_claim as string[] | null)?.length ? 'finds-consumers' : 'identifies',
+  sentSecretNames: ({ upstream_access_token_header: access, upstream_id_token_header: id }) =>
+    stringsIn([access ?? null, id ?? null]).map((name) => name.replace(/:.*/, '')),
   findUnsafe: (config) =>
     audienceSourceOf(config) === 'none'
       ? {

@@ -1,10 +1,10 @@
 // The spans of one request, by OpenTelemetry's semantic conventions for HTTP. They have no query, which can
 // hold a key.
 
-import { withoutSecrets } from '../../../base/secret-text.ts'
 import type { RouteRow, ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { TypedRowsRequest } from '../../api/internal-request.ts'
 import type { LogRecord } from '../../api/request.ts'
+import { maskedUrl } from '../../api/request-secrets.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import { grpcStatusesOf, isServerError } from '../../kit/tracing/grpc-call.ts'
 import { clientCharsMax } from '../../kit/tracing/span-receiver.ts'
@@ -58,7 +58,7 @@ function requestSpan(traced: TracedRequest): Span {
       'http.response.status_code': status,
       'rpc.grpc.status_code': grpcStatus,
       'url.scheme': scheme,
-      'url.path': path,
+      'url.path': maskedUrl(path, request),
       'server.address': address || undefined,
       'server.port': port === undefined ? undefined : Number(port),
       'client.address': request.clientAddress,
@@ -95,7 +95,7 @@ function attemptSpan(traced: TracedRequest, attempt: TimedAttempt, index: number
       'http.request.resend_count': index || undefined,
       'http.response.status_code': attempt.status,
       'rpc.grpc.status_code': grpcStatus,
-      'url.full': `${scheme}://${/^[^[].*:/.test(name) ? `[${name}]` : name}:${attempt.port}${withoutSecrets(request.path, request)}`,
+      'url.full': `${scheme}://${/^[^[].*:/.test(name) ? `[${name}]` : name}:${attempt.port}${maskedUrl(request.path, request)}`,
       'server.address': name,
       'server.port': attempt.port,
       'network.peer.address': attempt.address,

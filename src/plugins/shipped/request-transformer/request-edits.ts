@@ -3,6 +3,7 @@
 import type { JsonObject } from '../../../base/json.ts'
 import { reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { bytesPerMatch, formCost } from '../../../base/parsing/text-cost.ts'
+import { secretCharsMin } from '../../../base/secret-text.ts'
 import { type InternalRequest, parseMemoryOf } from '../../api/internal-request.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import {
@@ -53,6 +54,30 @@ function encodeTarget(text: string): string {
 
 export function editsHeaders(config: JsonObject): boolean {
   return !isEmpty(editsOf(config, 'headers'))
+}
+
+/**
+ * Returns the headers and parameters that get a client's credential, or a literal that is long enough to be a
+ * key. A log loses nothing by masking a literal, since the configuration has it.
+ */
+export function sentSecretNames(config: JsonObject, isSecret: (name: string) => boolean): string[] {
+  const templates = /\$\(.*\)/s
+  const isRead = (name: string) => isSecret(name) || /^cookie$/i.test(name)
+  const mayBeSecret = (value: string) =>
+    value.replace(templates, '').trim().length >= secretCharsMin ||
+    templates
+      .exec(value)?.[0]
+      .split(/[^\w-]+/)
+      .some(isRead)
+  const [, uriQuery = ''] = String((config.replace as JsonObject | null)?.uri).split(/\?(.*)/s)
+  const edits = [editsOf(config, 'headers'), editsOf(config, 'querystring')]
+  const written = edits.flatMap(({ replace, add, append }) => [...replace, ...add, ...append])
+  return [
+    ...[...written, ...new URLSearchParams(uriQuery)].flatMap(([name, value]) =>
+      mayBeSecret(value) ? name : [],
+    ),
+    ...edits.flatMap(({ rename }) => rename.flatMap(([name, to]) => (isRead(name) ? to : []))),
+  ]
 }
 
 export function editHeaders(request: InternalRequest, edits: Edits): void {

@@ -21,7 +21,14 @@ import { transformerEdits } from '../../kit/request-notes.ts'
 import { forAllProtocols } from '../../kit/schema-fields.ts'
 import { argumentPairs, toBytes } from '../../lua/strings.ts'
 import { editBody } from './body-edits.ts'
-import { copyFormToQuery, editHeaders, editQuery, editsHeaders, replacePath } from './request-edits.ts'
+import {
+  copyFormToQuery,
+  editHeaders,
+  editQuery,
+  editsHeaders,
+  replacePath,
+  sentSecretNames,
+} from './request-edits.ts'
 import {
   encodeForUri,
   needsLua,
@@ -61,6 +68,7 @@ export const requestTransformer = defineShippedPlugin({
         ? 'bodies that the rules cannot read are rejected: have clients send valid UTF-8, plain or with gzip'
         : undefined,
     guardsHeaders: editsHeaders,
+    sentSecretNames,
     plainFields: ['http_method', 'remove', 'rename'],
     runsLua: memoize(runsLua),
   },

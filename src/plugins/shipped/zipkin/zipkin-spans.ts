@@ -4,6 +4,7 @@ import { isIP } from 'node:net'
 import type { RouteRow, ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { TypedRowsRequest } from '../../api/internal-request.ts'
 import type { LogRecord } from '../../api/request.ts'
+import { maskedUrl } from '../../api/request-secrets.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { grpcStatusesOf, isServerError } from '../../kit/tracing/grpc-call.ts'
@@ -89,7 +90,7 @@ function requestTags(request: TypedRowsRequest, { record, config, timeline }: Tr
     ...clientTags(incoming.headers.all(spellingIn(incoming.headers, config.tags_header))),
     'http.method': incoming.method,
     'http.host': shortened(host.replace(/:\d+$/, '')),
-    'http.path': shortened(path),
+    'http.path': shortened(maskedUrl(path, request)),
     'http.protocol': `HTTP/${incoming.httpVersion}`,
     'http.status_code': status,
     'grpc.status_code': grpcStatus,

@@ -89,7 +89,7 @@
       mine: { too: prod }
       request:
         headers:
-          apikey: kb
+          apikey: REDACTED
           authorization: REDACTED
           host: hlog.test
           user-agent: me

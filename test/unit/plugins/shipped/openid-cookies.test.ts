@@ -1,13 +1,11 @@
-// The cookies, redirects and log records of a sign-in by openid-connect.
+// The cookies and redirects of a sign-in by openid-connect.
 import { expect } from 'chai'
-import type { JsonObject } from '../../../../src/base/json.ts'
 import { AttemptCookies } from '../../../../src/plugins/shipped/openid-connect/attempt-cookies.ts'
 import {
   applySecrets,
   attemptCookie,
   sessionCookie,
 } from '../../../../src/plugins/shipped/openid-connect/cookies.ts'
-import { redactReply, redactTokens } from '../../../../src/plugins/shipped/openid-connect/redaction.ts'
 import {
   coversOptions,
   requestedOptionsOf,
@@ -201,28 +199,5 @@ describe('a request to openid-connect', () => {
     const wishes = requestedOptionsOf(settingsWith({ audience: ['api'], search_user_info: true }))
     expect(coversOptions(['wqs9Xf', '3RIaq9', 'user-info'], wishes)).equal(true)
     expect(coversOptions(undefined, wishes), 'a session of 0.3.0').equal(true)
-  })
-})
-
-describe('a log record of openid-connect', () => {
-  function recordAfter(requestHeaders: JsonObject, responseHeaders: JsonObject): JsonObject[] {
-    const request = pluginRequest()
-    redactTokens(request, ['X-Token'])
-    redactReply(request)
-    const record = { request: { headers: requestHeaders }, response: { headers: responseHeaders } }
-    for (const edit of request.recordEdits ?? []) edit(record)
-    return [requestHeaders, responseHeaders]
-  }
-
-  it('has REDACTED in place of tokens and cookies, and keeps the rest', () => {
-    const response = { 'set-cookie': ['a'], location: '/out?id_token_hint=ey.a.b&next=1' }
-    expect(recordAfter({ 'x-token': 't', accept: 'a' }, response)).deep.equal([
-      { 'x-token': 'REDACTED', accept: 'a' },
-      { 'set-cookie': 'REDACTED', location: '/out?id_token_hint=REDACTED&next=1' },
-    ])
-  })
-
-  it('gains no headers', () => {
-    expect(recordAfter({}, {})).deep.equal([{}, {}])
   })
 })

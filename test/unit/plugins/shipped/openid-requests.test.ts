@@ -302,7 +302,7 @@ describe('the request handling of an OpenID plugin', () => {
         expect(plugin.lines.map(({ fields }) => fields)).deep.equal([{ requests: 1 }])
       })
 
-      it('passes a token on with or without its scheme, and redacts only the headers that have it', async () => {
+      it('passes a token on with or without its scheme', async () => {
         const token = issuer.sign()
         for (const [header, value] of [
           ['X-Token', token],
@@ -314,10 +314,7 @@ describe('the request handling of an OpenID plugin', () => {
             upstream_headers_names: ['X-Sub'],
           })
           const { request } = await plugin.send({ headers: bearer(token) })
-          const headers = request.headers.toObject()
-          expect(headers).include({ 'x-token': value })
-          for (const edit of request.recordEdits ?? []) edit({ request: { headers } })
-          expect(headers).include({ 'x-token': 'REDACTED', 'x-sub': 'ann' })
+          expect(request.headers.toObject()).include({ 'x-token': value, 'x-sub': 'ann' })
         }
       })
     })

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { JsonWriter, RecordDraft } from '../../../../src/base/logs/record-draft.ts'
+import { SecretNames } from '../../../../src/proxy/access-log/secret-names.ts'
 import { UpstreamFailed } from '../../../../src/proxy/http/errors.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import type { CompletedRequest } from '../../../../src/proxy/pipeline/log-record.ts'
@@ -9,8 +10,24 @@ import { itHolds } from '../../../support/property.ts'
 
 // With so few values, a record often has a value of the last one, in the same field or under another name.
 const text = fc.constantFrom('', 'a', '"\\', '\n\x7f', 'é€😀', '\ud800', 'a=1&a&__proto__=%00&constructor&2')
+const query = fc
+  .array(fc.constantFrom('a=1', 'a=', 'ab=1,2', 'A=2', 'b', '', '1=a', 'c=%41', 'd=e=f', 'key=k'), {
+    maxLength: 3,
+  })
+  .map((pairs) => pairs.join('&'))
 const bytes = fc.constantFrom('', 'a', '"', '\\', 'a\tb', '\xc3\xa9', '\xff')
-const name = fc.constantFrom('a', 'A', 'b', '7', '!', '__proto__', 'constructor', 'Host', 'Authorization')
+const name = fc.constantFrom(
+  'a',
+  'A',
+  'b',
+  '7',
+  '!',
+  '__proto__',
+  'constructor',
+  'Host',
+  'Authorization',
+  'Cookie',
+)
 const headers = fc.array(fc.tuple(name, bytes), { maxLength: 3 }).map((pairs) => Headers.from(pairs.flat()))
 const optional = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined, freq: 3 })
 // A custom plugin can make up a consumer and a credential.
@@ -30,12 +47,13 @@ const completedRequest = fc.record({
     trace: optional(fc.constant({ idsByFormat: () => ({ w3c: '0af7' }) })),
     clientAddress: text,
     path: text,
-    query: optional(text),
+    query: optional(fc.oneof(text, query)),
     scheme: fc.constant('http'),
     headers,
     incoming: fc.record({ method: text, target: text, headers, localPort: fc.nat(1), receivedAt: time }),
   }),
   exchange: optional(fc.record({ attempts })),
+  secretNames: fc.constant(new SecretNames()),
   responseHeaders: headers,
   status: fc.nat(1),
   upstreamStatus: optional(fc.nat(1)),

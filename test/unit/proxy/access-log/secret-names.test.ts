@@ -2,11 +2,11 @@ import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import type { Projection } from '../../../../src/catalog/catalog.ts'
 import { gatewayTables } from '../../../../src/model/stored.ts'
-import { SecretParameters } from '../../../../src/proxy/access-log/secret-parameters.ts'
+import { SecretNames } from '../../../../src/proxy/access-log/secret-names.ts'
 
 /** `X` stands for each value that must be masked. */
-function expectMasked(url: string, parameters = new SecretParameters(), isAll = false): void {
-  expect(parameters.mask(url, isAll)).to.equal(url.replaceAll('X', 'REDACTED'))
+function expectMasked(url: string, parameters = new SecretNames(), isAll = false): void {
+  expect(parameters.maskUrl(url, isAll)).to.equal(url.replaceAll('X', 'REDACTED'))
 }
 
 describe('the secret parameters of a logged URL', () => {
@@ -28,17 +28,36 @@ describe('the secret parameters of a logged URL', () => {
   it('are found with a space or a dot in their name', () => expectMasked('/?api+key=X&api.key=X&api%20key=X'))
 
   it('end at the next &, whatever they contain', () => {
-    expect(new SecretParameters().mask('/?key=a=b;token=c#d&e=1')).to.equal('/?key=REDACTED&e=1')
+    expect(new SecretNames().maskUrl('/?key=a=b;token=c#d&e=1')).to.equal('/?key=REDACTED&e=1')
   })
 
   it('are not found in a path, or inside another value', () => {
     for (const url of ['key=1', '/key=1', '/?a=key=1', '/?=1']) expectMasked(url)
     expectMasked('/a=1?b=X&c=X', undefined, true)
-    expect(new SecretParameters().mask('/a=1=2', true)).to.equal('/a=1=2')
+    expect(new SecretNames().maskUrl('/a=1=2', true)).to.equal('/a=1=2')
   })
 
   it('include the credentials of an absolute URL, but no other text with an @', () => {
     for (const url of ['HTTPS://X@a.test/b@c', 'https://a.test/b@c', '/to/https://b@c']) expectMasked(url)
+  })
+
+  it('end with their segment in a path', () => expectMasked('/a;jsessionid=X/b;v=1?c=1&key=X'))
+
+  it('are found in a percent-encoded URL, at any level', () => {
+    expectMasked('/in?next=%2Fa%3Fb%3D1%26api_key%3DX%26c%3D2&d=1')
+    expectMasked('/in?next=%2Fb%3Fto%3D%252Fa%253Ftoken%253DX%2526c%253D2&d=1')
+  })
+
+  it('are masked in headers too, where cookies keep their names and attributes', () => {
+    for (const [name, value, masked = value] of [
+      ['cookie', 'a=1; b=x==,y; bare; empty=', 'a=X; b=X;X; empty='],
+      ['set-cookie', 'a=1; Path=/; HttpOnly', 'a=X; Path=/; HttpOnly'],
+      ['x-amz-security-token', 'a', 'X'],
+      ['x-original-uri', '/?a=1&key=2', '/?a=1&key=X'],
+      ['idempotency-key', 'a'],
+      ['www-authenticate', 'Key realm="a"'],
+    ] as [string, string, string?][])
+      expect(new SecretNames().maskHeader(name, value)).to.equal(masked.replaceAll('X', 'REDACTED'))
   })
 
   it('include the parameter names of each plugin that the catalog has ever had', () => {
@@ -48,7 +67,7 @@ describe('the secret parameters of a logged URL', () => {
       patch: (_, next) => void calls.push(next),
     }
     const { name } = gatewayTables.plugins
-    const parameters = new SecretParameters()
+    const parameters = new SecretNames()
     const followed = parameters.follow({ [name]: plugins })[name] as Projection
     const loaded: Row = { config: { key_names: ['Loaded-Key'] } }
     const changed: Row = {
