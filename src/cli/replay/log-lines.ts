@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs'
 import { resolve } from 'node:path'
 import { pipeline } from 'node:stream'
 import { StringDecoder } from 'node:string_decoder'
-import { constants, createGunzip } from 'node:zlib'
+import { createGunzip } from 'node:zlib'
 import { codeOf, describeError, TroopError } from '../../base/errors.ts'
 
 /** A line of this length holds a batch of about 5,000 records, and parsing it takes about 40 MB. */
@@ -41,9 +41,22 @@ export function logName(name: string): string {
 
 async function decompress(source: Chunks): Promise<Chunks> {
   const [magic, chunks] = await peek(source)
-  if (magic !== '1f8b') return chunks
-  // With this flush mode, a truncated file ends with a truncated line instead of an error.
-  return pipeline(chunks, createGunzip({ finishFlush: constants.Z_SYNC_FLUSH, chunkSize: 2 ** 16 }), () => {})
+  return magic === '1f8b' ? gunzip(chunks) : chunks
+}
+
+/** zlib ends without an error at a zero byte after a member, although further members can follow. */
+async function* gunzip(source: Chunks): AsyncGenerator<Buffer> {
+  let size = 0
+  async function* counted() {
+    for await (const chunk of source) {
+      size += chunk.length
+      yield chunk
+    }
+  }
+  const stream = createGunzip({ chunkSize: 2 ** 16 })
+  yield* pipeline(counted(), stream, () => {})
+  if (stream.bytesWritten < size)
+    throw new Error(`unexpected data after ${stream.bytesWritten} bytes of gzip`)
 }
 
 async function* decode(source: Chunks): AsyncGenerator<string> {

@@ -109,7 +109,7 @@ function headersOf(logged: JsonObject): Headers | undefined {
 }
 
 /** Encodes a string as UTF-8, with one character per byte. */
-function bytesOf(text: string): string {
+export function bytesOf(text: string): string {
   return /[^\0-\x7f]/.test(text) ? Buffer.from(text).toString('latin1') : text
 }
 

@@ -1,8 +1,10 @@
 // Matches a request log's routes to the routes in configuration files. Also detects log records whose route
 // is uncertain, because plugins had edited the request before it was logged.
+import { parseQuery } from '../../base/http/query.ts'
 import { normalizePath } from '../../base/http/request-path.ts'
 import { isObject, type JsonObject, type Row, stringsIn } from '../../base/json.ts'
 import { normalizeHostName } from '../../base/net/host-name.ts'
+import { redacted } from '../../base/secret-text.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { parseTarget, type Target } from '../../proxy/http/url.ts'
 import { type Candidate, candidatesOf } from '../../proxy/routing/router/candidate.ts'
@@ -10,7 +12,7 @@ import { unmetAttributes } from '../../proxy/routing/router/conditions.ts'
 import { headerKey } from '../../proxy/routing/router/header-condition.ts'
 import { hostAttributes, type RequestAttributes } from '../../proxy/routing/router/request-attributes.ts'
 import type { Attribute, Route } from '../../proxy/routing/router/route.ts'
-import type { LoggedRequest } from './logged-request.ts'
+import { bytesOf, type LoggedRequest } from './logged-request.ts'
 import { isShipped } from './offline-resolver.ts'
 
 /**
@@ -71,9 +73,15 @@ export class LoggedRoutes {
     if (!request || !candidates.some((candidate) => unmetAttributes(candidate, request).length === 0))
       return undefined
     const [own] = counterparts
+    // The request has met its route's condition on a secret header, so it counts as having that value.
+    for (const name of maskedConditions(route)) {
+      const [value] = stringsIn((own?.headers as JsonObject | null | undefined)?.[name])
+      if (!own || value?.startsWith('~*')) return undefined
+      if (value !== undefined) logged.incoming.headers.set(name, bytesOf(value))
+    }
     const isUnknown = (name: string) => !logged.isFromTroop || !editedOnlyInKong.includes(name)
     const names = own ? this.#namesEditedOn(own).filter(isUnknown) : []
-    if (request.headers.get('authorization') === 'REDACTED') names.push('authorization')
+    names.push(...maskedNames(request))
     const uncertain = names.includes('host') ? editableWithHost : editable
     const mayMatch = (rival: Candidate) =>
       request.path.startsWith(rival.path) &&
@@ -117,6 +125,16 @@ export function mentions(config: JsonObject, name: string): boolean {
       .split(/[^\w-]+/)
       .includes(headerKey(name)),
   )
+}
+
+/** Returns the headers and parameters whose values the log has masked, in whole or in part. */
+function maskedNames({ headers, query }: RequestAttributes): string[] {
+  const values = Object.entries({ ...parseQuery(query), ...headers.toObject() })
+  return values.filter(([, value]) => String(value).includes(redacted)).map(([name]) => headerKey(name))
+}
+
+function maskedConditions({ headers }: JsonObject): string[] {
+  return isObject(headers) ? Object.keys(headers).filter((name) => String(headers[name]) === redacted) : []
 }
 
 function comparedNames({ headers, hosts, methods, expression }: Route): Set<string> {

@@ -7,6 +7,7 @@ import type { JsonObject, Row } from '../../base/json.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
 import { memoize } from '../../base/memoize.ts'
 import { systemRandom } from '../../base/random.ts'
+import { redacted } from '../../base/secret-text.ts'
 import { routePlugins } from '../../node/host/plugins.ts'
 import { type ShippedPlugin, traitsKey } from '../../plugins/api/shipped.ts'
 import { parseTarget } from '../../proxy/http/url.ts'
@@ -169,7 +170,9 @@ function compareUris(
   if (before === after) return undefined
   // Authentication is skipped for a known consumer, so nothing has removed its credentials.
   const ignored = steps.flatMap(({ plugin, config }) => credentialNamesOf(plugin, config))
-  if (sortedPairs(before, ignored) === sortedPairs(after, ignored)) return undefined
+  // Only the names of masked parameters can be compared.
+  const masked = [...new URLSearchParams(before)].flatMap(([name, value]) => (value === redacted ? name : []))
+  if (sortedPairs(before, ignored, masked) === sortedPairs(after, ignored, masked)) return undefined
   const isEditedTwice =
     isFromTroop &&
     steps.some(({ plugin, config }) => plugin.name === 'request-transformer' && !isRepeatable(config))
@@ -195,9 +198,9 @@ function changesKeyHiding(
   return !isEdited && new URLSearchParams(loggedQuery).has(name) === step.config.hide_credentials
 }
 
-function sortedPairs(query: string, ignored: readonly string[]): string {
+function sortedPairs(query: string, ignored: readonly string[], masked: readonly string[]): string {
   const pairs = [...new URLSearchParams(query)].filter(([name]) => !ignored.includes(name))
-  return JSON.stringify(pairs.sort())
+  return JSON.stringify(pairs.map(([name, value]) => [name, masked.includes(name) ? '' : value]).sort())
 }
 
 /** True if request-transformer leaves a query as it is, when it has already edited that query. */

@@ -6,7 +6,7 @@ const neverChecked =
   'Never checked: whether credentials are still valid, settings, limits, headers, bodies, responses and target health.'
 
 export function printReport(printer: Printer, report: ReplayReport, log: string): void {
-  const { records, same, different, not_judged: notJudged, omitted } = report
+  const { records, same, different, not_judged: notJudged, omitted, unreadable_lines: lines } = report
   const row = (count: number, text: string) => `${String(count).padStart(8)}  ${text}`
   const reasonRow = ({ count, reason, line }: ReasonGroup) => row(count, `${reason} (${log}:${line})`)
   const differences = report.differences.map((group) =>
@@ -23,7 +23,8 @@ export function printReport(printer: Printer, report: ReplayReport, log: string)
   printer.plain(neverChecked)
   const total = `${records} ${records === 1 ? 'request' : 'requests'}`
   const counts = `${different} different, ${same} with the same route and outcome, ${notJudged} not judged`
-  printer.line(different > 0 ? 'error' : 'ok', `${total}: ${counts}.`)
+  const unreadable = lines > 0 ? ` ${lines} ${lines === 1 ? 'line is' : 'lines are'} unreadable.` : ''
+  printer.line(different > 0 ? 'error' : 'ok', `${total}: ${counts}.${unreadable}`)
 }
 
 function describe({ kind, route, before, after }: DifferenceGroup): string {

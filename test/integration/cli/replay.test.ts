@@ -69,16 +69,65 @@ describe('troop config replay', () => {
     const log = ['{"apikey":"sesame"}', 'x'.repeat(lineLengthMax + 1), line, line.slice(0, 300)].join('\n')
     const { report, text } = await replayed(dir, log, plain)
     expect(report).to.include({ same: 1, unreadable_lines: 3 })
-    expect(text).to.include('2  not a complete log record (replayed.log:1)').and.not.to.include('sesame')
+    expect(text).to.include('1  not a log record (replayed.log:1)').and.not.to.include('sesame')
+    expect(text).to.include('1  not a complete log record (replayed.log:4)')
+    expect(text).to.include('0 not judged. 3 lines are unreadable.')
     expect(text).to.include('1  longer than 8 MiB (replayed.log:2)')
   })
 
-  it('reads a truncated gzip file to its end, and rejects a damaged one', async () => {
+  it('fails if most records are damaged, however many other lines a log has', async () => {
+    const codeWith = async (other: string) =>
+      (await replayed(dir, [line, other, other].join('\n'), plain)).error?.code
+    expect(await codeWith(line.slice(0, 300))).to.equal('log-unreadable')
+    for (const other of ['{"msg":"started"}', 'GET /orders'])
+      expect(await codeWith(other)).to.equal(undefined)
+  })
+
+  it('rejects a gzip file that is truncated or damaged, or has a gap between its members', async () => {
     const stored = gzipSync(`${line}\n`.repeat(100), { level: 0 })
-    const { report } = await replayed(dir, stored.subarray(0, -100), plain)
-    expect(report).to.include({ same: 99, unreadable_lines: 1 })
-    const error = await replayed(dir, stored.fill(0, 500, 510), plain).catch(describeError)
-    expect(error).to.equal('cannot read replayed.log: incorrect data check')
+    const errorOf = (...parts: Buffer[]) => replayed(dir, Buffer.concat(parts), plain).catch(describeError)
+    expect((await replayed(dir, Buffer.concat([stored, stored]), plain)).report).to.include({ same: 200 })
+    expect(await errorOf(stored.subarray(0, -100))).to.equal(
+      'cannot read replayed.log: unexpected end of file',
+    )
+    for (const gap of [512, 2 ** 16 - (stored.length % 2 ** 16), 2 ** 20])
+      expect(await errorOf(stored, Buffer.alloc(gap), stored)).to.match(/: unexpected data after \d+ bytes/)
+    expect(await errorOf(stored.fill(0, 500, 510))).to.equal('cannot read replayed.log: incorrect data check')
+  })
+
+  it('parses no line that needs too much memory, but the longest batch of real records @slow', async () => {
+    const count = Math.floor(lineLengthMax / (line.length + 1)) - 1
+    const lines = [
+      `{"request":[${'{},'.repeat(2_700_000)}{}]}`,
+      `{"request":${'['.repeat(4_000_000)}${']'.repeat(4_000_000)}}`,
+      `[${Array(count).fill(line)}]`,
+    ]
+    const { report } = await replayed(dir, lines.join('\n'), plain)
+    expect(report.unreadable_reasons).to.deep.equal([{ reason: 'too large to parse', count: 2, line: 1 }])
+    expect(report.same).to.equal(count)
+  })
+
+  it('judges requests whose keys and cookies are masked', async () => {
+    const guarded = await filesWith({ plugins: [keyAuth] }, { consumers })
+    const headers = { apikey: 'REDACTED', cookie: 'jwt=REDACTED' }
+    const gone = { ...ann, consumer: { username: 'bob' } }
+    expect(await verdictOf({ ...kongRecord({ headers }), ...ann }, guarded)).to.equal('same')
+    expect(await verdictOf(kongRecord({ headers, ownStatus: 401 }), guarded)).to.equal('same')
+    expect(await verdictOf({ ...kongRecord({ headers }), ...gone }, guarded)).to.include('served -> 401')
+    const inCookie = await filesWith({ plugins: [{ name: 'jwt', config: { cookie_names: ['jwt'] } }] })
+    for (const files of [guarded, inCookie])
+      expect(await verdictOf(kongRecord({ headers }), files)).to.include('a credential that the log lacks')
+
+    const record = kongRecord({ headers })
+    const byKey = { ...record, route: { ...record.route, headers: { apikey: ['REDACTED'] } } }
+    expect(await verdictOf(byKey, await filesWith({ headers: { apikey: ['sesame'] } }))).to.equal('same')
+
+    const replace = {
+      name: 'request-transformer',
+      config: { replace: { querystring: ['appid:service-key'] } },
+    }
+    const replaced = kongRecord({ uri: '/orders/7?appid=REDACTED' })
+    expect(await verdictOf(replaced, await filesWith({ plugins: [replace] }))).to.equal('same')
   })
 
   it('fails if it can judge nothing', async () => {
