@@ -4,7 +4,7 @@ import { isIP } from 'node:net'
 import { unescape as decode } from 'node:querystring'
 import type { ConnectionOptions } from 'node:tls'
 import { unbracketed } from '../../../base/net/address.ts'
-import { pieceReplacer, replaceSecrets, spellingsOf } from '../../../base/secret-text.ts'
+import { pieceReplacer, redacted, replaceSecrets, spellingsOf } from '../../../base/secret-text.ts'
 import { type Exchange, HttpTransport } from '../http/http-transport.ts'
 import { retryAfterMs } from '../retry-after.ts'
 import type { QueueOptions } from './queue-fields.ts'
@@ -18,12 +18,15 @@ export interface HttpSenderOptions extends ConnectionTimes, SenderHost {
   readonly headers: readonly string[]
   /** Default: each record is a request, and up to 32 are open at once. */
   readonly queue?: QueueOptions
-  /** The statuses after which `queue` sends the records again. Default: all but 2xx. */
+  /** The statuses after which `queue` sends the records again. Default: all but 2xx and `invalidBody`. */
   readonly retriedStatuses?: readonly number[]
 }
 
 /** Higher values help with distant receivers; each is a connection from every worker of every node. */
 const requestsMax = 32
+
+/** These statuses reject the records themselves. Sending them again would hold up all later records. */
+const invalidBody = [400, 413, 422]
 
 /** Builds the body of one request. */
 export type BodyOf = (records: readonly string[]) => Buffer
@@ -53,7 +56,7 @@ const reasonCharsMax = 1024
 
 export class HttpSender implements RecordSender {
   readonly receiver: { readonly receiver: string }
-  readonly concurrency: number
+  readonly concurrency = requestsMax
   readonly recordsPerSend: number
   readonly charsAtOnce = Number.POSITIVE_INFINITY
   readonly charsKept: number | undefined
@@ -83,7 +86,6 @@ export class HttpSender implements RecordSender {
     this.#reader = reader
     this.policy = queue
     this.charsKept = queue?.bytesMax
-    this.concurrency = !queue || queue.isConcurrent ? requestsMax : 1
     this.recordsPerSend = queue?.batch ?? 1
     this.#bodyOf = bodyOf ?? (this.recordsPerSend === 1 ? singleRecord : jsonList)
     this.#endpoint = new URL(endpoint)
@@ -113,7 +115,8 @@ export class HttpSender implements RecordSender {
     const { clock, retriedStatuses } = this.#options
     const reason = this.#reader?.reasonOf(body, head)
     const message = `the receiver returned status ${status}${reason ? `: ${this.#loggable(reason)}` : ''}`
-    if (retriedStatuses?.includes(status) === false) return new RejectedForGood(message)
+    const isRetried = retriedStatuses?.includes(status) ?? !invalidBody.includes(status)
+    if (!isRetried) return new RejectedForGood(message)
     if (status !== 429 && status !== 503) return new Rejected(message)
     return new Throttled(message, retryAfterMs(head.headers['retry-after'], clock.now()))
   }
@@ -132,8 +135,8 @@ export class HttpSender implements RecordSender {
       decode(password),
       ...searchParams.values(),
     ])
-    const cleaned = replaceSecrets(reason, secrets, 'REDACTED').trim().slice(0, reasonCharsMax)
-    return pieceReplacer([...secrets, pathname], 'REDACTED')(cleaned)
+    const cleaned = replaceSecrets(reason, secrets, redacted).trim().slice(0, reasonCharsMax)
+    return pieceReplacer([...secrets, pathname], redacted)(cleaned)
   }
 
   #exchangeOf(body: Buffer): Exchange {

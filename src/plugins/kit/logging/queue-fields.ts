@@ -46,7 +46,7 @@ export const queueFields = {
     ),
     concurrency_limit: described(
       { type: 'integer', default: defaults.concurrency_limit, one_of: [-1, 1] },
-      'With 1, batches are sent one at a time. With -1, each record is sent immediately, without batching.',
+      'With 1, batches are sent one at a time unless a backlog builds up. With -1, each record is sent immediately, without batching.',
     ),
   }),
   queue_size: { type: 'integer', deprecation: { old_default: 1, removal_in_version: '4.0' } },

@@ -19,6 +19,12 @@ const requestedPauseMsMax = 300_000
 /** Interval between log lines about a backlog. */
 const logIntervalMs = 10_000
 
+/** Records go one send at a time, and so in order, until they have had to wait for this long. */
+const inOrderMs = 1000
+
+/** A backlog of this fraction of the queue's limits ends the order early, so that a burst is not dropped. */
+const inOrderFraction = 0.1
+
 const closeWithinMs = 5000
 
 /**
@@ -44,7 +50,7 @@ export const lowMemoryMessage = 'the node is low on memory'
 export interface RecordSender<Item = string> {
   /** Log fields that identify the receiver. */
   readonly receiver: LogFields
-  /** Sends in progress at once. */
+  /** The most sends in progress at once. */
   readonly concurrency: number
   readonly recordsPerSend: number
   /** Text per send, including one separator per record. A longer record goes alone. */
@@ -74,6 +80,8 @@ export interface QueuePolicy {
   readonly pause: BackoffOptions
   /** Time after the first failure of a send in which it is repeated; not at all if it is negative. */
   readonly retryMs: number
+  /** False if sends overlap only while there is a backlog. */
+  readonly isConcurrent?: boolean
 }
 
 /** No record left this machine. */
@@ -138,6 +146,8 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
   /** Runs while records wait for a full batch. */
   #gathering: Timer | undefined
   #isGathered = false
+  /** By the monotonic clock; set while records wait for another send to end. */
+  #inOrderUntil: number | undefined
   #usedAt = 0
   #closing: PromiseWithResolvers<void> | undefined
 
@@ -251,9 +261,22 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
 
   #dispatch(): void {
     if (this.#sending === 0) this.#closeReplaced()
-    const concurrency = this.#isAccepting ? this.#sender.concurrency : 1
+    const concurrency = this.#isAccepting && !this.#keepsOrder() ? this.#sender.concurrency : 1
     while (!this.#pause && this.#sending < concurrency && this.#isBatchDue()) void this.#send(this.#take())
     if (this.#sending === 0 && this.#queued.length === 0) this.#closing?.resolve()
+  }
+
+  #keepsOrder(): boolean {
+    const policy = this.#policy
+    if (!policy || policy.isConcurrent || this.#sender.concurrency === 1) return false
+    if (this.waiting < policy.batch) {
+      this.#inOrderUntil = undefined
+      return true
+    }
+    const now = this.#host.clock.monotonic()
+    const fill = Math.max(this.waiting / policy.recordsMax, this.#chars / this.#charsKept)
+    this.#inOrderUntil = fill > inOrderFraction ? now : (this.#inOrderUntil ?? now + inOrderMs)
+    return now < this.#inOrderUntil
   }
 
   #isBatchDue(): boolean {

@@ -274,6 +274,19 @@ describe('RecordQueue', () => {
       return clock.now() - from
     }
 
+    it('keeps up with 2,000 records a second while each send takes 10 ms', async () => {
+      start({ lanes: 32, policy: { ...policy, recordsMax: 10_000 } })
+      let waitingMax = 0
+      for (let ms = 0; ms < 10_000; ms += 10) {
+        append(...Array<string>(20).fill('a'))
+        clock.advance(10)
+        await Promise.all(Array.from({ length: carrier.underWay }, () => carrier.settle()))
+        waitingMax = Math.max(waitingMax, queue.waiting)
+      }
+      expect(waitingMax).below(1100)
+      expect(dropped()).deep.equal([])
+    })
+
     it('makes space for new records by dropping the oldest, and logs the name of the setting', async () => {
       start({ policy: { ...policy, recordsMax: 3 } })
       append('a', 'b', 'c', 'd', 'e')
