@@ -67,13 +67,18 @@ function takesMethod({ route: { methods } }: Reach, method: string): boolean {
   return !methods?.length || methods.includes(method)
 }
 
-/** Stream routes have another ranking, so any overlap of two of them counts. */
+/**
+ * Stream routes have another ranking, so any overlap of two of them counts. So does a tie between routes
+ * with other `protocols`, since each can get some requests.
+ */
 function outranks(reach: Reach, other: Reach): boolean {
   const lead = reach.tier - other.tier || reach.withinTier - other.withinTier
   return (
     !isStreamRoute(reach.route) &&
     !isStreamRoute(other.route) &&
-    (lead === 0 ? reach.route.id > other.route.id : lead > 0)
+    (lead === 0
+      ? reach.route.id > other.route.id && isDeepStrictEqual(reach.route.protocols, other.route.protocols)
+      : lead > 0)
   )
 }
 

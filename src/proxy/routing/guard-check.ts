@@ -42,7 +42,7 @@ interface GuardedRoute {
 /** Matches the normalized paths that can have other readings. */
 const hasReadings = /[;%\\]/
 
-/** Limits the check of one request's other readings to some milliseconds. Ordinary paths have few. */
+/** Limits the check of one request's other readings to about 0.1 s. Ordinary paths have few. */
 const comparisonsMax = 30_000
 
 export class GuardCheck {

@@ -110,6 +110,18 @@ describe('a request that a server can read in another way', () => {
       await expectStatuses({ 200: ['/Other'], 400: ['/Admin'] })
     })
 
+    it('does not leave a route for HTTPS to a broader one that ties with it', async () => {
+      const id = (digit: string) => digit + crypto.randomUUID().slice(1)
+      await guarded({ id: id('f'), paths: ['~/admin/.*'], protocols: ['https'] })
+      open({ id: id('5'), paths: ['~/.*'] })
+      open({ id: id('e'), paths: ['~/staff/.*'], protocols: ['grpc'] })
+      await guarded({ id: id('0'), paths: ['~/staff/.*'] })
+      expect((await protocol.ask(gateway, '/admin/a', { headers: ['Host', 'test'] })).status).oneOf([
+        401, 426,
+      ])
+      await expectStatuses({ 200: ['/Other'], 400: ['/Staff/a'], 401: ['/staff/a'] })
+    })
+
     it('cannot hide a guarded path behind parameters', async () => {
       open('/')
       await guarded('/admin')

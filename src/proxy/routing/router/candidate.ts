@@ -13,7 +13,7 @@ import type { CachedPlan } from '../plans/route-plan.ts'
 import { keysOf } from './expression-keys.ts'
 import { type HeaderCondition, headerConditions } from './header-condition.ts'
 import { type NamePattern, parseNamePattern } from './name-pattern.ts'
-import { isForRequests, misfitOf, type Protocol, type Route } from './route.ts'
+import { isForRequests, type Route } from './route.ts'
 import { conditionOf } from './route-expression.ts'
 
 export interface Candidate extends Priority {
@@ -164,20 +164,12 @@ function partId(routeId: string, number: number): string {
   return bytes.toString('hex', 0, 16).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
 
-/**
- * Below zero if `a` wins. Zero only for the same path of the same route.
- * @param protocol  the request's. Lists are sorted without it.
- */
-export function compareCandidates(a: Candidate, b: Candidate, protocol?: Protocol): number {
-  if (a.tier !== b.tier) return b.tier - a.tier
-  if (a.withinTier !== b.withinTier) return b.withinTier - a.withinTier
-  if (a.id === b.id) return a.rank - b.rank
-  return (protocol && misfitOf(a.route, protocol) - misfitOf(b.route, protocol)) || (a.id > b.id ? -1 : 1)
+/** Below zero if `a` wins. Zero only for the same path of the same route. */
+export function compareCandidates(a: Candidate, b: Candidate): number {
+  return comparePriorities(a, b) || (a.id === b.id ? a.rank - b.rank : a.id > b.id ? -1 : 1)
 }
 
-/** True if `best` wins over `candidate`, and over all that follow it in a sorted list. */
-export function winsOverRest(best: Candidate, candidate: Candidate, protocol: Protocol): boolean {
-  if (compareCandidates(best, candidate) > 0) return false
-  const isTie = best.tier === candidate.tier && best.withinTier === candidate.withinTier
-  return !isTie || misfitOf(best.route, protocol) === 0
+/** Like `compareCandidates`, but zero for a tie that the ids would break. */
+export function comparePriorities(a: Candidate, b: Candidate): number {
+  return b.tier - a.tier || b.withinTier - a.withinTier
 }

@@ -4,7 +4,7 @@ import { normalizeHostName } from '../../../base/net/host-name.ts'
 import type { ClientAddress, Peer } from '../../http/client-address.ts'
 import type { Headers } from '../../http/headers.ts'
 import type { IncomingRequest } from '../../http/request.ts'
-import type { Protocol } from './route.ts'
+import type { Protocol } from './twins.ts'
 
 export interface RequestAttributes {
   readonly method: string
@@ -26,7 +26,7 @@ export interface RequestAttributes {
   /** Only expressions use IP addresses, so those are computed on demand. */
   readonly peer: Peer & Pick<IncomingRequest, 'connection'>
   readonly clientAddress: ClientAddress
-  /** Breaks ties between routes. It can be left out unless `RouteIndex.comparesProtocols`. */
+  /** Chooses among twins (twins.ts). It can be left out unless `RouteIndex.comparesProtocols`. */
   readonly protocol?: Protocol | undefined
   /** Set once an expression has read a header or a query parameter that has several values. */
   hasRepeatedValues?: boolean

@@ -45,22 +45,3 @@ export function hasLooseSpelling({ paths, expression }: Route): boolean {
 export function isForGrpc({ protocols }: Route): boolean {
   return protocols?.some((one) => one.startsWith('grpc')) ?? false
 }
-
-export type Protocol = 'http' | 'https' | 'grpc' | 'grpcs'
-
-/** Returns 0 if the route lists a request's protocol, 1 if it accepts it anyway, and 2 if it rejects it. */
-export function misfitOf({ protocols }: Route, protocol: Protocol): number {
-  const listed: readonly string[] = protocols?.length ? protocols : defaultProtocols
-  if (listed.includes(protocol)) return 0
-  return tolerating[protocol].some((other) => listed.includes(other)) ? 1 : 2
-}
-
-const defaultProtocols = ['http', 'https']
-
-/** A route also accepts TLS, and an HTTP route accepts gRPC; see protocol-response.ts. */
-const tolerating = { http: [], https: ['http'], grpc: ['http'], grpcs: ['grpc', 'http', 'https'] }
-
-/** False if the route ranks like one with the default `protocols` for every request. */
-export function hasOwnProtocols(route: Route): boolean {
-  return isForRequests(route) && misfitOf(route, 'http') + misfitOf(route, 'https') > 0
-}

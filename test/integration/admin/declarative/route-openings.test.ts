@@ -109,6 +109,14 @@ describe("a plan's warnings about routes that bypass a security plugin", () => {
     expect(await apply(orders, web, itemsAt('/items'), twin)).to.deep.equal([])
   })
 
+  it('include a route that differs only in protocols, whatever its id', async () => {
+    const guarded = ordersWith({ id: 'ffffffff-0000-4000-8000-000000000000', protocols: ['https'] })
+    await apply(web)
+    await apply(guarded)
+    const twin = service('items', { id: '00000000-0000-4000-8000-000000000001', paths: ['/orders'] })
+    expect(await apply(guarded, twin)).to.deep.equal([takes('items')])
+  })
+
   it('include an identical route without the security plugin, at the latest when it is the only one left', async () => {
     const twin = service('web', { paths: ['/orders'] })
     expect([...(await apply(orders, twin)), ...(await apply(twin))]).not.to.deep.equal([])

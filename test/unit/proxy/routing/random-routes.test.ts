@@ -2,12 +2,13 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import type { Exactness } from '../../../../src/proxy/pipeline/match.ts'
 import { Explanation } from '../../../../src/proxy/routing/router/explanation.ts'
-import type { Protocol, Route } from '../../../../src/proxy/routing/router/route.ts'
+import type { Route } from '../../../../src/proxy/routing/router/route.ts'
 import { RouteIndex } from '../../../../src/proxy/routing/router/route-index.ts'
+import type { Protocol } from '../../../../src/proxy/routing/router/twins.ts'
 import { makeRoute, requestOf } from '../../../support/proxy/routing.ts'
 
 describe('RouteIndex, with random routes', () => {
-  it('gives a tie to the route that lists the protocol, and else to one that accepts it', () => {
+  it('chooses the twin that lists the protocol, and else one that accepts it', () => {
     const lists: Protocol[][] = [['http'], ['https'], ['grpc'], ['grpcs']]
     fc.assert(
       fc.property(fc.shuffledSubarray(lists, { minLength: 1 }), (chosen) => {
