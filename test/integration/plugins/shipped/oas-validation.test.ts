@@ -68,6 +68,9 @@ describe('oas-validation', () => {
     expect(await post('{"CARD":1}')).equal(rejected('card'))
     expect(await post('{"Other":1}')).equal('valid')
 
+    await useSchema({ not: { required: ['role'], properties: { role: { enum: ['admin'] } } } })
+    expect(await post('{"role":"user","Role":"admin"}')).equal(rejected('role'))
+
     const oneOf = ['Cat', 'Dog'].map((name) => ({ $ref: `#/components/schemas/${name}` }))
     const components = { schemas: { Cat: {}, Dog: { required: ['license'] } } }
     await useSchema({ oneOf, discriminator: { propertyName: 'kind' } }, { components })

@@ -168,7 +168,10 @@ function propertiesCheck(
     for (const { name, check } of properties) {
       if (!Object.hasOwn(object, name)) continue
       const found = check(object[name] as Json, steps)
-      if (found) return fromMember(childPointer('', name), found, steps)
+      if (found) {
+        rejectOtherSpelling(object, name, document, steps)
+        return fromMember(childPointer('', name), found, steps)
+      }
       evaluated?.add(name)
       declaredCount++
     }
