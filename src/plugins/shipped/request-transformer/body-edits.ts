@@ -66,11 +66,9 @@ async function editOrReject(request: PluginRequest, edits: Edits): Promise<undef
       `The request body ${problem}`,
       `The body ${problem}, so ${rulesOf(edits)} cannot apply`,
     )
-  if (!format) {
-    if (/multipart\/(?:mixed|related)/i.test(type) && hasHiddenPart(await request.readBody(), edits))
-      throw reject(400, 'has a form field outside a form')
-    return
-  }
+  if (/multipart\/(?:mixed|related)/i.test(type) && hasHiddenPart(await request.readBody(), edits))
+    throw reject(400, 'has a form field outside a form')
+  if (!format) return
   if (otherFormat) throw reject(400, 'has an ambiguous Content-Type')
   // A stream may never end, so it cannot be buffered. Yet Flask and Spring read such types as one object.
   if (isJsonSequence(type)) throw reject(415, 'is a JSON stream')
@@ -80,7 +78,8 @@ async function editOrReject(request: PluginRequest, edits: Edits): Promise<undef
   const isReadable = (charset: string) =>
     asciiCharset.test(charset) || (doubleByteCharset.test(charset) && (format !== json || isAscii(body)))
   if (!charsetsOf(type).every(isReadable)) throw reject(415, 'has an unsupported charset')
-  if (format !== json && hasTooManyFields(body, format)) throw reject(413, `has over ${fieldsMax} fields`)
+  if (format !== json && hasTooManyFields(body, format === form ? '&' : delimiterOf(type)))
+    throw reject(413, `has over ${fieldsMax} fields`)
   const read = readerFor(request, format, type)
   read(body, (values) => {
     if (values instanceof Multipart && values.isAmbiguous(body, type)) throw reject(400, 'is malformed')
@@ -110,7 +109,7 @@ async function editUntyped(request: PluginRequest, edits: Edits): Promise<undefi
 }
 
 function hasHiddenFormField(request: PluginRequest, body: Buffer, edits: Edits): boolean {
-  if (hasTooManyFields(body, form)) return true
+  if (hasTooManyFields(body, '&')) return true
   const read = readerFor(request, form, '')
   return read(body, (values) => {
     if (values) editAllSpellings(values, { ...edits, add: [], append: [] })
@@ -121,7 +120,8 @@ function hasHiddenFormField(request: PluginRequest, body: Buffer, edits: Edits):
 /** Rack reads these types as forms, and names a part by its `name` or its `Content-ID`. */
 function hasHiddenPart(body: Buffer, { remove, rename, replace }: Edits): boolean {
   const hidden = new Set([...remove, ...[...rename, ...replace].map(([name]) => name)])
-  const text = body.toString().replaceAll('\\', '')
+  const heads = body.toString().match(/content-(?:disposition|id):.*?(?:\r\n\r\n|$)/gis) ?? []
+  const text = heads.join('').replaceAll('\\', '')
   const names = text.matchAll(/(?:\bname=|content-id:)[\s"[\]]*([^\s"[\];,]*)/gi)
   return names.some(([, name = '']) => hidden.has(name))
 }
@@ -129,12 +129,15 @@ function hasHiddenPart(body: Buffer, { remove, rename, replace }: Edits): boolea
 /** Tomcat's limit; Rack, PHP and Django accept fewer. Each name is compared in several spellings. */
 const fieldsMax = 10_000
 
-function hasTooManyFields(body: Buffer, format: string): boolean {
-  const separator = format === form ? '&' : '\n--'
+function hasTooManyFields(body: Buffer, separator: string): boolean {
   let fields = 0
   for (let at = body.indexOf(separator); at >= 0 && fields <= fieldsMax; at = body.indexOf(separator, at + 1))
     fields++
   return fields > fieldsMax
+}
+
+function delimiterOf(type: string): string {
+  return `\n--${/boundary="?([^";,\s\\]*)/i.exec(type)?.[1] ?? ''}`
 }
 
 function charsetsOf(type: string): string[] {

@@ -7,8 +7,9 @@ import { JsonMembers } from '../../kit/editing/json-members.ts'
 import type { NamedValues } from '../../kit/editing/named-values.ts'
 import { foldKey, foldParameter } from '../../kit/folded-name.ts'
 
-/** Folding takes memory for each escape, and only the start of a name is compared. */
-const foldedLengthMax = 4096
+/** PHP and Rack skip any amount of this before a name, and read any number of brackets as one. */
+const padding = /^(?:[\s+[\]\0]|%(?:20|5b|5d|0[09a-d]))+/i
+const brackets = /(?:[[\]\0]|%(?:5b|5d|00))+/gi
 
 export function editAllSpellings(values: NamedValues, edits: Edits): void {
   const { inJson, inForm, isListed } = spellingsOf(edits)
@@ -35,14 +36,17 @@ const spellingsOf = memoize(({ remove, rename, replace, add, append }: Edits) =>
   const names = [...remove, ...replace.map(([name]) => name)]
   const listed = new Set([...names, ...rename.flat(), ...[...add, ...append].map(([name]) => name)])
   const byCase = new Map(names.map((name) => [foldKey(name), name]))
+  const lengthMax = Math.max(0, ...[...byCase.keys()].map(({ length }) => length))
   const prefixes = names.map(foldParameter)
   return {
     /** A name that a rule spells out is a field of its own. */
     isListed: (spelling: string) => listed.has(spelling),
-    inJson: (spelling: string) => byCase.get(foldKey(spelling.slice(0, foldedLengthMax))),
+    inJson: (spelling: string) => (spelling.length > lengthMax ? undefined : byCase.get(foldKey(spelling))),
     inForm(spelling: string): string | undefined {
-      // A name with an invalid escape arrives undecoded, but PHP decodes the rest of it.
-      const start = spelling.replace(/^[\s+[\]]+/, '').slice(0, foldedLengthMax)
+      // A name with an invalid escape arrives undecoded, but PHP decodes the rest of it. Only the start of a
+      // name is compared, and a character takes at most three escapes.
+      const plain = spelling.replace(padding, '').replace(brackets, '[')
+      const start = plain.slice(0, (plain.includes('%') ? 9 : 1) * (lengthMax + 8))
       const folded = foldParameter(decodeLoosely(start))
       return names[prefixes.findIndex((prefix) => folded.startsWith(prefix))]
     },

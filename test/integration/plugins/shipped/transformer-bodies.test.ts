@@ -133,6 +133,20 @@ describe('request-transformer with a rule that hides a field', () => {
       expect(await send(head), head).include(head)
   })
 
+  it('searches only the heads of parts, whatever else the type mentions', async () => {
+    const part = (head: string, content: string) => `--x\r\n${head}\r\n\r\n${content}\r\n--x--\r\n`
+    const field = part('Content-Disposition: form-data; name="admin"', '1')
+    expect(await post(typed('multipart/related; boundary=x; type="application/json"'), field)).equal(400)
+    const xml = part('Content-ID: <root>', '<user name="admin"/>')
+    expect(await post(typed('multipart/related; boundary=x'), xml)).equal(xml)
+    const dump = part('Content-Disposition: form-data; name="dump"', '\n--'.repeat(10_200))
+    expect(await post(typed('multipart/form-data; boundary=x'), dump)).equal(dump)
+  })
+
+  it('finds a name behind any padding, and keeps a longer name', async () => {
+    expect(await post(form, `${'%20'.repeat(5000)}admin=1&admin+name=2`)).equal('admin+name=2')
+  })
+
   it('rejects a form with more fields than servers accept', async () => {
     expect(await post(form, '&'.repeat(10_001))).equal(413)
   })
