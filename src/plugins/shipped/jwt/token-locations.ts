@@ -39,7 +39,8 @@ export function findToken(
 function hasOtherSpelling(query: string | undefined, names: readonly string[], token: string): boolean {
   if (!query || !/\.|%2e/i.test(query)) return false
   const isOther = (value: Json) => typeof value === 'string' && value !== token && /\.|%2e/i.test(value)
-  return Object.entries(parseQuery(query)).some(
+  // Rack 2 also splits a query at semicolons.
+  return Object.entries(parseQuery(query.replaceAll(';', '&'))).some(
     ([spelling, values]) =>
       [values].flat().some(isOther) &&
       names.some((name) => foldParameter(decodeLoosely(spelling)).startsWith(foldParameter(name))),
@@ -54,7 +55,19 @@ function takeCookie(headers: PluginHeaders, name: string): string | undefined {
   const lines = headers.all('Cookie')
   const value = cookieInAnyCase(lines, name)
   const pairs = cookiePairs(lines)
-  const kept = pairs.filter((pair) => (cookieInAnyCase([pair], name) ?? value) === value)
+  // Python also starts a new cookie after a space or a comma.
+  const isKept = (part: string) => (cookieInAnyCase([part], name) ?? value) === value
+  const kept = pairs.filter(
+    (pair) =>
+      isKept(pair) &&
+      pair
+        .split(/[\s,]+/)
+        .join(' ')
+        .replace(/ ?= ?/g, '=')
+        .split(' ')
+        .slice(1)
+        .every(isKept),
+  )
   if (kept.length < pairs.length) headers.set('Cookie', kept.join('; '))
   return value
 }

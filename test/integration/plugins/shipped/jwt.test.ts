@@ -183,6 +183,9 @@ describe('jwt for a route', () => {
     const other = signedToken({ iss: 'bobs', a: 1 }, secret)
     const several = refused({ message: 'Multiple tokens provided' })
     expect(await outcome(headers, `/?jwt=${other}`)).deep.equal(several)
+    expect(await outcome(headers, `/?a=1;jwt=${other}`)).deep.equal(several)
+    expect(await outcome({ cookie: `tok=${good}; a=1 tok = ${other}; b=1 2` })).equal('bob')
+    expect(upstream.seen.at(-1)?.headers.cookie).equal(`tok=${good}; b=1 2`)
   })
 
   it('finds the key in the header of the token if no claim has it', async () => {
