@@ -8,9 +8,10 @@ type Fields = Pick<PluginHeaders, 'all' | 'get' | 'has'>
 export type Directives = ReadonlyMap<string, string | true>
 
 export function directivesOf(headers: Fields): Directives {
-  const parts = headers.all('cache-control').flatMap((value) => value.split(','))
+  // Some services separate directives with semicolons. Of two with one name, the first counts.
+  const parts = headers.all('cache-control').flatMap((value) => value.split(/[,;]/))
   return new Map(
-    parts.map((part) => {
+    parts.reverse().map((part) => {
       const [name = '', value] = part.trim().split('=', 2)
       return [name.toLowerCase(), value?.replaceAll('"', '') ?? true]
     }),
@@ -48,7 +49,9 @@ export interface Freshness {
 export function freshnessOf(headers: Fields, nowMs: number): Freshness {
   const directives = directivesOf(headers)
   const initialAgeSeconds = parseSeconds(headers.get('age')?.split(',')[0]) ?? 0
-  const lifetime = parseSeconds(directives.get('s-maxage')) ?? parseSeconds(directives.get('max-age'))
+  const maxAge = directives.get('s-maxage') ?? directives.get('max-age')
+  // An invalid lifetime makes the response stale (RFC 9111, 4.2.1).
+  const lifetime = maxAge === undefined ? undefined : (parseSeconds(maxAge) ?? 0)
   const left =
     lifetime === undefined
       ? secondsUntilExpiry(headers, initialAgeSeconds, nowMs)

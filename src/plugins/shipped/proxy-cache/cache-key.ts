@@ -10,7 +10,7 @@ import type { PluginRequest } from '../../api/request.ts'
 import { spellingsOf } from '../../kit/header-spelling.ts'
 import { Parameters } from '../../kit/query.ts'
 import { correlationHeader } from '../../kit/request-notes.ts'
-import { isNoise } from './noise-headers.ts'
+import { isNoise, withoutNoise } from './noise-headers.ts'
 
 export interface KeyConfig {
   /** Null or empty: all parameters. */
@@ -156,12 +156,8 @@ function countedNames(headers: Readonly<Record<string, string>>): string[] {
     .sort()
 }
 
-/** Of `Forwarded`, only the host and the scheme count. The addresses differ between clients. */
 function valuesOf(headers: Readonly<Record<string, string>>, names: readonly string[]) {
-  return names.map((name) => [
-    name,
-    name === 'forwarded' ? headers[name]?.replace(/\b(?:for|by)=[^;,]*/gi, '') : headers[name],
-  ])
+  return names.map((name) => [name, withoutNoise(name, headers[name] as string)])
 }
 
 /** True for a header or parameter that can hold a credential. It counts even for a public response. */

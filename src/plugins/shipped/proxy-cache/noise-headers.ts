@@ -11,7 +11,8 @@ const patterns = [
   // Load balancers and CDNs
   'x-(?:original-)?forwarded-for|x-(?:real|client)-ip|true-client-ip|via|cdn-loop|x-amz-cf-id|x-azure-ref',
   'cf-(?:ray|connecting-ip(?:v6)?|ipcountry|visitor)',
-  'x-envoy-(?:attempt-count|expected-rq-timeout-ms|external-address|internal)',
+  'x-envoy-(?:attempt-count|expected-rq-timeout-ms|external-address)',
+  'cloudfront-viewer-address|x-azure-(?:client|socket)ip|x-appgw-trace-id|fastly-client-ip',
   // Browser hints
   '.*user-agent|referer|sec-(?:ch-.*|fetch-.*|gpc|purpose)|purpose|dnt|priority|upgrade-insecure-requests',
   // The connection, and headers that the cache evaluates itself
@@ -26,4 +27,10 @@ const noise = new RegExp(`^(?:${patterns.join('|')})$`)
 /** @param name  in lower case */
 export function isNoise(name: string): boolean {
   return noise.test(name)
+}
+
+/** Removes client addresses from `Forwarded`, and Sentry's trace from `baggage`. */
+export function withoutNoise(name: string, value: string): string {
+  if (name === 'forwarded') return value.replace(/\b(?:for|by)=[^;,]*/gi, '')
+  return name === 'baggage' ? value.replace(/(?:^|,) *sentry-[^,]*/g, '') : value
 }

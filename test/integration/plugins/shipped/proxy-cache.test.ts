@@ -343,6 +343,9 @@ describe('proxy-cache', () => {
     { 'Cache-Control': 'max-age=0, must-revalidate' },
     { 'Cache-Control': 'max-age=60', Age: '60' },
     { Expires: '-1' },
+    { 'Cache-Control': 'max-age=-1' },
+    { 'Cache-Control': 'max-age=0, max-age=60' },
+    { 'Cache-Control': 'private;max-age=60' },
     { 'Set-Cookie': 'sid=1' },
   ])
     it(`stores no response with ${JSON.stringify(headers)}, even without cache_control`, async () => {
