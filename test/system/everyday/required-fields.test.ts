@@ -83,6 +83,39 @@ describe('access checks with only their required fields', () => {
     }
   })
 
+  it("with anonymous, one plugin does not hide another's credential, and an unused one is hidden too", async () => {
+    await cluster.write('POST', '/consumers', { username: 'plain-guest' })
+    await cluster.write('POST', '/consumers', { username: 'either' })
+    await cluster.write('POST', '/consumers/either/key-auth', { key: 'either-key' })
+    await cluster.write('POST', '/consumers/either/hmac-auth', { username: 'either', secret: 'secret' })
+    await cluster.addRoute('either')
+    const configs = {
+      oauth2: { enable_client_credentials: true },
+      'key-auth': { key_names: ['apikey', 'Authorization'] },
+      'basic-auth': {},
+      'hmac-auth': {},
+    }
+    for (const [name, config] of Object.entries(configs))
+      await cluster.write('POST', '/routes/either/plugins', {
+        name,
+        config: { ...config, anonymous: 'plain-guest' },
+      })
+    const date = new Date().toUTCString()
+    const signature = createHmac('sha256', 'secret').update(`date: ${date}`).digest('base64')
+    const signed = `hmac username="either", algorithm="hmac-sha256", headers="date", signature="${signature}"`
+    for (const headers of [
+      { authorization: 'Bearer either-key' },
+      { authorization: signed, date },
+      { authorization: `Basic ${btoa('either:word')}`, apikey: 'either-key' },
+    ]) {
+      await cluster.two.call('/either', { headers })
+      const received = cluster.upstream.seen.at(-1)?.headers
+      expect(received)
+        .include({ 'x-consumer-username': 'either' })
+        .and.not.have.any.keys('apikey', 'authorization')
+    }
+  })
+
   it('openid-connect stores its new hide_credentials, and an absent one keeps its old meaning', async () => {
     const config = { issuer: issuer.url, client_id: 'gateway', upstream_access_token_header: 'x-token' }
     await protect('plain-hidden', 'openid-connect', config)

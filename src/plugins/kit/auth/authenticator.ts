@@ -110,6 +110,7 @@ export class Authenticator {
   /**
    * Identifies the caller by the credential that `find` returns. With `anonymous`, a credential that another
    * plugin has found is enough; without it, each plugin requires its own.
+   * @param hide  removes the credential if it is not needed, as when a browser with a session sends it again
    * @throws {Refusal} 401 with a challenge
    */
   authenticate(
@@ -117,9 +118,14 @@ export class Authenticator {
     config: AuthenticationConfig,
     tools: Tools,
     find: () => CredentialResult | Promise<CredentialResult>,
+    hide?: () => unknown,
   ): undefined | Promise<undefined> {
-    if (config.anonymous !== null && request.credential) return undefined
     const hidden = hiddenCredentials.get(request)
+    if (config.anonymous !== null && request.credential) {
+      hide?.()
+      hiddenCredentials.set(request, hidden)
+      return undefined
+    }
     return andThen(find(), (found) => {
       const reject = (reason: string | Denial, claimed?: ClaimedCredential) => {
         hiddenCredentials.set(request, hidden)

@@ -3,8 +3,7 @@
 import type { Row } from '../../../base/json.ts'
 import { andThen } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
-import { PerRequest } from '../per-request.ts'
-import { noteHidden } from './hidden-credentials.ts'
+import { credentialValues, noteHidden, withhold } from './hidden-credentials.ts'
 
 const names = ['proxy-authorization', 'authorization']
 
@@ -21,7 +20,7 @@ type Verified = Row | null | false
  * Returns the credential of the first header that proves one; null if none does, undefined without such a
  * header. A repeated header proves none, as the upstream might read another of its values.
  *
- * @param isHidden  removes each header before it is checked, so that no upstream and no log sees it
+ * @param isHidden  removes each header before it is checked, so that no upstream sees it
  * @param verify    returns the credential that a value proves, or null
  * @param at        index of the first header to try
  */
@@ -33,7 +32,7 @@ export function findCredential(
 ): Row | null | undefined | Promise<Row | null> {
   const name = names[at]
   if (name === undefined) return undefined
-  const values = valuesOf(request, name)
+  const values = credentialValues(request, name)
   if (values.length === 0) return findCredential(request, isHidden, verify, at + 1)
   if (typeof isHidden === 'function' ? values.some(isHidden) : isHidden) request.headers.remove(name)
   const found = values.length === 1 ? verify(values[0] as string) : null
@@ -45,28 +44,8 @@ export function findCredential(
   })
 }
 
-/** Values that were removed from the request, by the name of their header. */
-const withheld = new PerRequest<ReadonlyMap<string, readonly string[]>>()
-
-/**
- * Removes the values of one scheme from the request. `findCredential` still finds them, also for later
- * plugins: basic-auth may accept a password that a directory has rejected.
- */
+/** Withholds the values of one scheme, so that basic-auth may accept a password that a directory rejects. */
 export function withholdScheme(request: PluginRequest, scheme: string): void {
   const hasScheme = (value: string) => value.trim().split(/\s/, 1)[0]?.toLowerCase() === scheme.toLowerCase()
-  const taken = new Map<string, readonly string[]>()
-  for (const name of names) {
-    const values = request.headers.all(name)
-    if (!values.some(hasScheme)) continue
-    taken.set(name, values.filter(hasScheme))
-    request.headers.remove(name)
-    for (const value of values) if (!hasScheme(value)) request.headers.append(name, value)
-  }
-  withheld.set(request, taken)
-}
-
-function valuesOf(request: PluginRequest, name: string): readonly string[] {
-  const values = request.headers.all(name)
-  const more = withheld.get(request)?.get(name)
-  return more ? [...values, ...more] : values
+  for (const name of names) withhold(request, name, hasScheme)
 }

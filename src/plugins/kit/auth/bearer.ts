@@ -1,6 +1,7 @@
 // Extracts bearer tokens (RFC 6750) from request headers.
 
 import type { PluginRequest } from '../../api/request.ts'
+import { credentialValues } from './hidden-credentials.ts'
 
 const atStart = /^bearer[ \t]+/i
 
@@ -11,8 +12,8 @@ const atStart = /^bearer[ \t]+/i
 export const afterOtherText = /^(?:[^.]*?[ \t,:])??bearer[ \t]+/i
 
 /** Returns the tokens that the fields of a request header have after `Bearer`. */
-export function bearerTokens({ headers }: PluginRequest, name = 'Authorization', before = atStart): string[] {
-  return headers.all(name).flatMap((value) => {
+export function bearerTokens(request: PluginRequest, name = 'Authorization', before = atStart): string[] {
+  return credentialValues(request, name).flatMap((value) => {
     // On long tokens, one pattern for all is slower than the rest of the plugin.
     const scheme = before.exec(value)?.[0]
     const token = scheme && value.slice(scheme.length)

@@ -35,3 +35,26 @@ export function callerHeaderOf(request: PluginRequest, name: string): string | u
   const spelling = spellingIn(headers, name)
   return isHiddenCredential(request, 'header', spelling) ? headers.get(spelling) : undefined
 }
+
+/** The values that `withhold` has removed, by the lowercase name of their header. */
+const withheld = new PerRequest<ReadonlyMap<string, readonly string[]>>()
+
+/**
+ * Removes values of a header that several plugins read, such as `Authorization`. `credentialValues` still
+ * returns them: with `anonymous`, a later plugin may accept a credential that an earlier one has rejected.
+ */
+export function withhold(request: PluginRequest, name: string, isTaken = (_value: string) => true): void {
+  const values = request.headers.all(name)
+  if (!values.some(isTaken)) return
+  const all = new Map(withheld.get(request))
+  const key = name.toLowerCase()
+  withheld.set(request, all.set(key, [...(all.get(key) ?? []), ...values.filter(isTaken)]))
+  request.headers.remove(name)
+  for (const value of values) if (!isTaken(value)) request.headers.append(name, value)
+}
+
+export function credentialValues(request: PluginRequest, name: string): readonly string[] {
+  const values = request.headers.all(name)
+  const more = withheld.get(request)?.get(name.toLowerCase())
+  return more ? [...values, ...more] : values
+}

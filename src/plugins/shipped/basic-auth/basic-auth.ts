@@ -54,14 +54,24 @@ export const basicAuth = defineShippedPlugin({
     })
     const readOnly = new PasswordVerifier(host, logins)
     return {
-      access: (request, config, tools) =>
-        authenticator.authenticate(request, config, tools, () => {
-          const found = findCredential(request, config.hide_credentials, (value) =>
-            findLogin(value, tools.catalog, tools.explain ? readOnly : passwords),
+      access(request, config, tools) {
+        const isHidden = config.hide_credentials && mayBeLogin
+        const verifier = tools.explain ? readOnly : passwords
+        const find = () => {
+          const found = findCredential(request, isHidden, (value) =>
+            findLogin(value, tools.catalog, verifier),
           )
           return andThen(found, (credential) => credential ?? unauthorized)
-        }),
+        }
+        const hide = () => findCredential(request, isHidden, () => false)
+        return authenticator.authenticate(request, config, tools, find, hide)
+      },
       stop: () => passwords.stop(),
     }
   },
 })
+
+/** A header with another scheme is meant for a later plugin, or for the service. */
+function mayBeLogin(value: string): boolean {
+  return /basic/i.test(value.replace(/^\s*(?:bearer\s+\S+|hmac\s.*)/i, ''))
+}

@@ -20,7 +20,7 @@ import {
 import { bodyReader, type NamedValues } from '../../kit/editing/named-values.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
-import { inHeaders, inQuery, type Key, type KeyLocation, takeKey } from './key-locations.ts'
+import { inHeaders, inQuery, isAuthorization, type Key, type KeyLocation, takeKey } from './key-locations.ts'
 import { keyauthCredentials } from './keyauth-credentials.ts'
 
 export const keyAuth = defineShippedPlugin({
@@ -70,7 +70,7 @@ export const keyAuth = defineShippedPlugin({
       access(request, config, tools) {
         const { catalog } = tools
         if (!config.run_on_preflight && skipsAsPreflight(request)) return undefined
-        return authenticator.authenticate(request, config, tools, () => {
+        const find = () => {
           // `findKey` can remove the header.
           const authorization = readsAuthorization(config)
             ? inHeaders.values(request, 'authorization')[0]
@@ -80,7 +80,8 @@ export const keyAuth = defineShippedPlugin({
             if (key === null) return 'Duplicate API key found'
             return findCredential(catalog, key, key === authorization ? bearer.exec(key)?.[1] : undefined)
           })
-        })
+        }
+        return authenticator.authenticate(request, config, tools, find, () => hideUnusedKey(request, config))
       },
     }
   },
@@ -101,8 +102,7 @@ interface KeyConfig {
 const bearer = /^bearer[ \t]+(\S.*)$/i
 
 const readsAuthorization = memoize(
-  ({ key_in_header, key_names }: KeyConfig) =>
-    key_in_header && key_names.some((name) => name.toLowerCase() === 'authorization'),
+  ({ key_in_header, key_names }: KeyConfig) => key_in_header && key_names.some(isAuthorization),
 )
 
 /**
@@ -121,6 +121,12 @@ const locationsOf = memoize(({ key_in_header, key_in_query }: KeyConfig) => [
   ...(key_in_header ? [inHeaders] : []),
   ...(key_in_query ? [inQuery] : []),
 ])
+
+/** `Authorization` stays, since it may have the token that another plugin has accepted. */
+function hideUnusedKey(request: PluginRequest, config: KeyConfig): void {
+  const names = config.key_names.filter((name) => !isAuthorization(name))
+  if (config.hide_credentials) takeKey(request, names, locationsOf(config), true)
+}
 
 function findKey(request: PluginRequest, config: KeyConfig): Key | undefined | Promise<Key | undefined> {
   const { key_names: names, key_in_body, hide_credentials: isHidden } = config

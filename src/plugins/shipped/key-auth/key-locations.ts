@@ -2,7 +2,7 @@
 
 import { decodeHeader } from '../../../base/http/header-text.ts'
 import type { PluginRequest } from '../../api/request.ts'
-import { noteHidden } from '../../kit/auth/hidden-credentials.ts'
+import { credentialValues, noteHidden, withhold } from '../../kit/auth/hidden-credentials.ts'
 import { queryValues, withoutParameter } from '../../kit/query.ts'
 
 export interface KeyLocation {
@@ -22,8 +22,13 @@ export const inQuery: KeyLocation = {
 
 export const inHeaders: KeyLocation = {
   kind: 'header',
-  values: ({ headers }, name) => headers.all(name).map(decodeHeader),
-  remove: ({ headers }, name) => headers.remove(name),
+  values: (request, name) => credentialValues(request, name).map(decodeHeader),
+  remove: (request, name) => (isAuthorization(name) ? withhold(request, name) : request.headers.remove(name)),
+}
+
+/** Other plugins read that header too. */
+export function isAuthorization(name: string): boolean {
+  return name.length === 'authorization'.length && name.toLowerCase() === 'authorization'
 }
 
 /** Null stands for a key that is sent several times: it is unclear which value is meant. */
@@ -31,7 +36,7 @@ export type Key = string | null
 
 /**
  * Returns the first key, by name and then by location. With `isHidden`, the key is removed before it is
- * checked, so no log contains it even if the request is rejected.
+ * checked, so that the service of an anonymous caller does not get it either.
  */
 export function takeKey(
   request: PluginRequest,
