@@ -46,7 +46,7 @@ export function standaloneHost({
     lua: defaultLuaOptions(),
     validationBudget: 1_000_000,
     traceSamplingRate: 1,
-    verifiesLogReceivers: false,
+    verifiesLogReceivers: true,
     authorities: undefined,
     outgoingProxy: undefined,
     lookup: undefined,

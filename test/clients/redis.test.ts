@@ -730,9 +730,9 @@ describe('rate limits with policy redis', () => {
     try {
       const login = { username: 'troop', password: '{vault://env/test-redis-password}' }
       const config = { port: safe.port, ssl: true, database: 3, ...login }
-      await addTo(0, 'rate-limiting', { hour: 5, redis: config })
+      await addTo(0, 'rate-limiting', { hour: 5, redis: { ...config, ssl_verify: false } })
       expect(told(await get(0))).deep.equal([200, '4'])
-      await addTo(1, 'rate-limiting', { hour: 5, redis: { ...config, ssl_verify: true } })
+      await addTo(1, 'rate-limiting', { hour: 5, redis: config })
       expect(told(await get(1))).deep.equal([500, undefined])
       const gateway = await new TestGateway({
         pluginClock: clock,

@@ -107,6 +107,13 @@ export class StricterCheck extends FileWarning {
   }
 }
 
+/** An entity uses TLS, but accepts any certificate. */
+export class UnverifiedTls extends FileWarning {
+  constructor(place: IssueLocation, hint: string) {
+    super('unverified-tls', 'TLS without verification', place, hint)
+  }
+}
+
 /** A plan with tags affects routes that lack these tags. */
 export class OutsideTags extends FileWarning {
   constructor(message: string, place: IssueLocation, hint: string) {

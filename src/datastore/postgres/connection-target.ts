@@ -1,9 +1,10 @@
 // One way to log in to one server, and the checks of a new session.
 
 import type { Socket } from 'node:net'
-import type { ConnectionOptions } from 'node:tls'
+import type { ConnectionOptions, TLSSocket } from 'node:tls'
 import pg from 'pg'
 import type { PostgresUrl } from '../../base/net/postgres-url.ts'
+import { watchCertificate } from '../../base/net/rejected-certificates.ts'
 import { LoginRefused, WrongRole } from './errors.ts'
 import { isConfiguredReadOnly } from './session-settings.ts'
 
@@ -34,6 +35,11 @@ export function clientConfig(route: ConnectionTarget, socket: Socket): pg.Client
   const sslNegotiation = ssl && route.isTlsDirect ? 'direct' : 'postgres'
   const keepAlive = { keepAlive: true, keepAliveInitialDelayMillis: 10_000 }
   const connection = new pg.Connection({ stream: () => socket, ssl, sslNegotiation, ...keepAlive } as never)
+  connection.once('sslconnect', () =>
+    watchCertificate(connection.stream as TLSSocket, route, {
+      authority: 'postgres.ssl.certificate_authority or sslrootcert',
+    }),
+  )
   if (channelBinding === 'require') requireChannelBinding(connection)
   const enableChannelBinding = ssl !== false && channelBinding !== 'disable'
   const login = { host, port, user, password, database, options }

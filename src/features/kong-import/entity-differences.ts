@@ -136,9 +136,19 @@ function pluginDifferences(row: Row, { verifiesTls, customPlugins }: DifferenceO
         'Troop verifies the certificate of upstream_url whereas Kong did not by default; for a private ' +
           `CA, set ${authority}, or give the route's service the protocol https and ca_certificates`,
       ),
+    sendsLogsOverTls(name, config) &&
+      act(
+        `Troop verifies the receiver's certificate whereas Kong did not; for a private CA, set ${authority}`,
+      ),
     service != null &&
       listsOnlyStreams(row) &&
       act("unless it is a logging plugin, it also runs on the service's HTTP requests"),
     ...findPluginDifferences(String(name), config as JsonObject),
   ]
+}
+
+function sendsLogsOverTls(name: Json | undefined, config: Json | undefined): boolean {
+  if (name === 'tcp-log') return memberAt(config, ['tls']) === true
+  const endpoints = ['http_endpoint', 'traces_endpoint', 'logs_endpoint']
+  return endpoints.some((field) => hasMatch(memberAt(config, [field]), /^https:/i))
 }

@@ -107,7 +107,7 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
   ],
   opentelemetry: ({ sampling_rate }) => [
     sampling_rate === null && act('all requests are sampled by default; set sampling_rate to sample fewer'),
-    'spans, retries and TLS checks differ',
+    'spans and retries differ',
   ],
   'post-function': () => [luaCodeDifference],
   'pre-function': () => [luaCodeDifference],
@@ -144,7 +144,7 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
     isSampled(metrics) && samplingDifference,
   ],
   syslog: () => [act('the logger program must be installed')],
-  zipkin: () => ["an attempt's span lasts longer, default_format always applies, and TLS checks differ"],
+  zipkin: () => ["an attempt's span lasts longer, and default_format always applies"],
 }
 
 export function findPluginDifferences(name: string, config: JsonObject): Differences {

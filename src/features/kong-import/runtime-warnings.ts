@@ -7,6 +7,7 @@ import { describeExpiry } from '../../base/net/certificate.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
 import type { Entity } from '../../model/schema.ts'
 import { findPlaceholderSecrets } from '../../model/secrets/placeholder-secrets.ts'
+import { describeUnverifiedTls } from '../../model/unverified-tls.ts'
 import { routePlugins } from '../../node/host/plugins.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { checkLuaPlugin } from '../../plugins/lua/lua.ts'
@@ -66,7 +67,8 @@ export class RuntimeWarnings {
     for (const difference of findDifferences(entity.name, row, this.#differenceOptions))
       this.#addDifference(entity, row, difference)
     const stricter = entity.traitsOf?.(row)?.describeStricterCheck?.(row.config as Row)
-    if (stricter) this.#addDifference(entity, row, { rank: 'act', text: stricter })
+    for (const text of [stricter, describeUnverifiedTls(entity.name, row)])
+      if (text) this.#addDifference(entity, row, { rank: 'act', text })
     const problems = this.#findProblems(entity, row)
     const placeholders = findPlaceholderSecrets(entity, row)
       .map(({ path }) => path.join('.'))

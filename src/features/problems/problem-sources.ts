@@ -1,7 +1,8 @@
 // Builds what `ProblemMonitor` checks from the node's setup, and describes problems with the Postgres login
-// and schema.
+// and schema, and with the certificates of servers.
 
 import { describeError } from '../../base/errors.ts'
+import { type CertificateVerdict, rejectionKeptMinutes } from '../../base/net/rejected-certificates.ts'
 import type { ParseMemory } from '../../base/parsing/parse-memory.ts'
 import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
 import { isServerEntry } from '../../plugins/api/plugin-server.ts'
@@ -57,4 +58,9 @@ export function schemaProblems(kept: string | undefined): RowProblem[] {
   const remedy = `set postgres.schema to ${kept} before the node restarts`
   const reason = `the default schema of the new Postgres user is not ${kept}; ${remedy}`
   return [{ ...datastoreProblem('schema', reason), critical: true }]
+}
+
+export function certificateProblem({ server, rejection }: CertificateVerdict): RowProblem {
+  const reason = `the certificate of ${server} was rejected in the last ${rejectionKeptMinutes} minutes: ${rejection}`
+  return { entity: 'node', id: 'tls', name: null, field: null, closes: false, reason }
 }

@@ -36,7 +36,7 @@ export const ldapAuth = defineShippedPlugin({
     },
     verify_ldap_host: {
       type: 'boolean',
-      default: false,
+      default: true,
       help: "verify the LDAP server's certificate",
     },
     base_dn: {

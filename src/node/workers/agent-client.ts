@@ -3,6 +3,7 @@
 
 import { systemClock, waitAtMost } from '../../base/clock.ts'
 import type { LogTarget, WriteLines } from '../../base/logs/line-buffer.ts'
+import type { CertificateVerdict } from '../../base/net/rejected-certificates.ts'
 import { type ThreadPort, ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { RowWriter } from '../../datastore/rows/row-writer.ts'
 import type { PermitOrder } from '../../limits/concurrency/permit-client.ts'
@@ -25,6 +26,7 @@ export interface PluginFailure {
 export interface AgentMethods extends RowWriter {
   /** Sets or clears the plugin failure with this key. */
   reportFault(key: string, failure: PluginFailure | undefined): void
+  reportCertificate(verdict: CertificateVerdict): void
   /** @param id  identifies the batch in `onCountLate` */
   count(requests: readonly CountRequest[], id: number): Promise<readonly CountOutcome[]>
   readonly writeLines: WriteLines
@@ -44,6 +46,7 @@ export interface AgentClient {
   onCountLate(id: number, failures: readonly CountFailure[]): void
   readonly writer: Writer
   readonly reportFault: AgentMethods['reportFault']
+  readonly reportCertificate: AgentMethods['reportCertificate']
   readonly orderPermits: (orders: readonly PermitOrder[]) => void
   readonly invalidate: AgentMethods['invalidate']
   /** @throws if a field can't be cloned */
@@ -78,6 +81,7 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
       for (let half = 0; half < 2; half++) await waitAtMost(systemClock, invalidationLimitMs / 2, done)
     },
     reportFault: (key, failure) => agent.notify('reportFault', key, failure),
+    reportCertificate: (verdict) => agent.notify('reportCertificate', verdict),
     postLines: (target, bytes) => agent.notify('writeLines', target, bytes),
     sendLines: (target, bytes) => agent.call('writeLines', target, bytes),
     log: (line) => agent.notify('log', line),

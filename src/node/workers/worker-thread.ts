@@ -7,6 +7,7 @@ import { Histogram } from '../../base/histogram.ts'
 import type { WriteLines } from '../../base/logs/line-buffer.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
+import { publishVerdict } from '../../base/net/rejected-certificates.ts'
 import { threadTimes } from '../../base/os/process.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
@@ -105,6 +106,7 @@ export class WorkerThread implements WatchedThread {
         countBatch(requests, (failures) => this.rpc.notify('onCountLate', id, failures)),
       reportFault: (key, failure) =>
         failure ? this.pluginFailures.set(key, failure) : this.pluginFailures.delete(key),
+      reportCertificate: publishVerdict,
       orderPermits: ownPermits.order,
       invalidate,
       writeLines,

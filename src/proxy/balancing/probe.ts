@@ -6,6 +6,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import { connectionHeadersAnd } from '../../base/http/connection-headers.ts'
 import { parseAddress } from '../../base/net/address.ts'
+import { watchCertificate } from '../../base/net/rejected-certificates.ts'
 import { isOutOfFiles } from '../../base/os/open-files.ts'
 import { type Outcome, outcomeOf, success } from './health.ts'
 import type { ProbeSettings } from './upstream-settings.ts'
@@ -70,7 +71,7 @@ function connect({ address, port, host, settings, tls: tlsOptions }: ProbeOption
   const named = settings.serverName ?? settings.hostHeader ?? host
   // SNI has no port and no trailing dot (RFC 6066, 3).
   const serverName = (parseAddress(named)?.host ?? named).replace(/\.$/, '')
-  return tls.connect({
+  const socket = tls.connect({
     ...tlsOptions(),
     host: address,
     port,
@@ -79,6 +80,7 @@ function connect({ address, port, host, settings, tls: tlsOptions }: ProbeOption
     checkServerIdentity: (_name, certificate) => tls.checkServerIdentity(serverName, certificate),
     ...(settings.type === 'grpcs' && { ALPNProtocols: ['h2'] }),
   })
+  return watchCertificate(socket, { host, port }, { serverName: 'healthchecks.active.https_sni' })
 }
 
 function watchFailures(socket: Socket, onOutcome: OnOutcome): void {

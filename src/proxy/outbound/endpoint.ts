@@ -11,6 +11,7 @@ import {
   type TLSSocket,
 } from 'node:tls'
 import { timerMsMax } from '../../base/clock.ts'
+import { watchCertificate } from '../../base/net/rejected-certificates.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
 import { StatusRejected } from '../http/errors.ts'
 import type { AttemptRecord, Upstream } from '../http/upstream.ts'
@@ -106,13 +107,16 @@ export function tcpOptions({ upstream: { host, port, target }, lookup }: Endpoin
   }
 }
 
-export function tlsOptions(endpoint: Endpoint): ConnectionOptions {
-  return { ...tcpOptions(endpoint), ...endpoint.tlsContext.options, ...nameOptions(endpoint) }
-}
-
 /** Before Node 24.15, `tls.connect` ignores the options `noDelay` and `keepAlive`. */
 export function connectTls(endpoint: Endpoint, options?: ConnectionOptions): TLSSocket {
-  return connect({ ...tlsOptions(endpoint), ...options })
+  const { tlsContext, upstream } = endpoint
+  const socket = connect({
+    ...tcpOptions(endpoint),
+    ...tlsContext.options,
+    ...nameOptions(endpoint),
+    ...options,
+  })
+  return watchCertificate(socket, upstream, tlsContext.trustSettings)
     .setNoDelay()
     .setKeepAlive(true, keepAliveMs)
 }

@@ -1,12 +1,11 @@
 // An attempt to open a connection for a stream route. Once it is open, the socket is handed over to the
 // receiver.
 import net, { type Socket } from 'node:net'
-import tls from 'node:tls'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
-import { type Endpoint, tcpOptions, tlsOptions, watchConnectAttempts } from './endpoint.ts'
+import { connectTls, type Endpoint, tcpOptions, watchConnectAttempts } from './endpoint.ts'
 import { describeReason, failureReason } from './failure-reason.ts'
 import type { StreamReceiver } from './outbound.ts'
 import {
@@ -81,7 +80,7 @@ export class StreamAttempt implements UpstreamAttempt {
   #startTlsIfNeeded(socket: Socket): void {
     if (!this.#isConnecting) return
     if (this.#endpoint.upstream.encrypted) {
-      const secure = this.#use(tls.connect({ ...tlsOptions(this.#endpoint), socket }))
+      const secure = this.#use(connectTls(this.#endpoint, { socket }))
       secure.once('secureConnect', () => this.#onConnect(secure))
     } else this.#onConnect(socket)
   }

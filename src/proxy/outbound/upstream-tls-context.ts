@@ -9,6 +9,7 @@ import {
 import QuickLRU from 'quick-lru'
 import { trustedAuthorities } from '../../base/net/authorities.ts'
 import { certificateName } from '../../base/net/certificate.ts'
+import type { TrustSettings } from '../../base/net/rejected-certificates.ts'
 import { UpstreamFailed } from '../http/errors.ts'
 import type { ClientCertificate, ServiceConnection } from '../http/upstream.ts'
 
@@ -89,6 +90,11 @@ export class UpstreamTlsContext {
   get options(): ConnectionOptions {
     this.#options ??= { rejectUnauthorized: this.#verify, secureContext: this.#createContext() }
     return this.#options
+  }
+
+  /** A service's own CAs replace those of the node. */
+  get trustSettings(): TrustSettings {
+    return this.#service?.authorities ? { authority: "the service's ca_certificates" } : {}
   }
 
   hasOptions({ authorities, verify }: UpstreamTlsContextOptions): boolean {

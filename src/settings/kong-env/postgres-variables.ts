@@ -32,7 +32,7 @@ const connectionVariables: Record<string, VariableRule> = {
   PG_SSL_REQUIRED: translated(['postgres.ssl.enabled'], '', (text) =>
     isOn(text) ? { texts: { 'postgres.ssl.enabled': 'true' } } : {},
   ),
-  PG_SSL_VERIFY: flag('postgres.ssl.verify', 'With `KONG_PG_SSL=on`, the default is `off`, as in Kong.'),
+  PG_SSL_VERIFY: flag('postgres.ssl.verify', 'Unlike in Kong, the default is `on`.'),
   PG_SSL_VERSION: fatalVariable(
     'Troop accepts TLS 1.2 and 1.3 from Postgres',
     'set ssl_min_protocol_version on the server, and remove the variable',
@@ -98,16 +98,11 @@ export const postgresVariables: Record<string, VariableRule> = {
  * Kong's defaults for a Postgres server. They do not apply with `postgres.url`, which has its own user and
  * database.
  */
-export function postgresDefaults({
-  usesPostgres,
-  isSetInTroop,
-  variableValue,
-}: TranslationContext): SettingTexts {
+export function postgresDefaults({ usesPostgres, isSetInTroop }: TranslationContext): SettingTexts {
   if (!usesPostgres || isSetInTroop('postgres.url')) return {}
   return {
     'postgres.user': 'kong',
     'postgres.database': 'kong',
-    'postgres.ssl.verify': isOn(variableValue('PG_SSL')) ? 'false' : undefined,
   }
 }
 

@@ -186,7 +186,7 @@ function authorities(
       },
     }
   }
-  const verifiesPostgres = usesPostgres && isOn(variableValue('PG_SSL_VERIFY'))
+  const verifiesPostgres = usesPostgres && isOn(variableValue('PG_SSL_VERIFY') ?? variableValue('PG_SSL'))
   return {
     texts: {
       'proxy.upstream_certificate_authority': files[0],

@@ -49,7 +49,7 @@ export const proxySettings = {
   },
   'proxy.log_receiver_verify': {
     type: 'boolean',
-    default: false,
+    default: true,
     reload: true,
     guard: true,
     help:

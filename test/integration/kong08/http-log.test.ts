@@ -29,7 +29,7 @@ describe('http-log', () => {
   beforeEach(async () => {
     upstream = await new Upstream().start()
     receiver = await new Upstream(await freePort()).start()
-    gateway = await new TestGateway().start()
+    gateway = await new TestGateway({ trust: { authorities: certificate } }).start()
     api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
     records = []
     heads = []
@@ -88,7 +88,7 @@ describe('http-log', () => {
     })
   })
 
-  it('sends records over HTTPS without verifying the certificate', async () => {
+  it('sends records over HTTPS to a trusted receiver', async () => {
     const taken = Promise.withResolvers<JsonObject>()
     const names: unknown[] = []
     const options = {

@@ -44,6 +44,12 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'response-ratelimiting: own header',
   ],
   'A node counts alone while its store fails, and so sends the headers': ['rate-limiting: store away'],
+  'Certificates are verified by default, as in Kong 3.14': [
+    'ldap-auth: ldap-auth on ldap',
+    'rate-limiting: rate-limiting on rate',
+    'rate-limiting: rate-limiting on rateredis',
+    'response-ratelimiting: response-ratelimiting on video',
+  ],
   'Negative usage is ignored': ['response-ratelimiting: negative'],
   'An empty 429 has no type, and shows the usage that is counted': [
     'response-ratelimiting: used up, one more',

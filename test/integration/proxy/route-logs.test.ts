@@ -220,7 +220,9 @@ describe('log plugins for routes', () => {
       expect(JSON.parse(text)).include({ client_ip: '127.0.0.1' })
     })
 
-    it('encrypts with tls, sends the server name, and does not verify its certificate', async () => {
+    it('encrypts with tls, and sends the server name', async () => {
+      await gateway.stop()
+      await start({ trust: { verifiesLogReceivers: false } })
       const names: string[] = []
       const tls = createTlsServer({
         key: certificateKey,

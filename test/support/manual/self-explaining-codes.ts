@@ -15,7 +15,7 @@ const bySubject: Readonly<Record<string, string>> = {
     node-ambiguous user-exists user-unknown key-id-invalid rpc-busy audit-timeout request-unknown stream-ended
     log-unreadable nothing-judged`,
   'Files that describe a gateway': `file-invalid file-missing file-not-written files-refused not-supported
-    not-in-file host-suspicious path-literal not-filled value-doubtful stricter-check outside-tags
+    not-in-file host-suspicious path-literal not-filled value-doubtful stricter-check unverified-tls outside-tags
     expiry-passed expiry-not-in-file budget-loosened rows-left-out`,
   Postgres: `datastore-error datastore-too-new migration-failed postgres-too-old
     embedded-postgres-failed no-embedded-postgres`,

@@ -26,7 +26,7 @@ describe("the defaults of Kong's other editions in a file", () => {
     const plugins = Object.entries({
       ...enterpriseDefaults,
       'hmac-auth': { algorithms: ['hmac-sha224', 'hmac-sha256'] },
-      'http-log': { ssl_verify: true },
+      'http-log': { ssl_verify: true, http_endpoint: 'https://logs.test' },
       'mtls-auth': { ca_certificates: [kongId('authority')], ssl_verify: null },
       'openid-connect': { issuer: 'https://id.test', client_id: 'a', session_cookie_lifetime: 3600 },
     }).map(([name, config]) => ({ ...plugin(name, config), ordering: null, protocols: ['https', 'wss'] }))
@@ -53,8 +53,6 @@ describe("the defaults of Kong's other editions in a file", () => {
     ['brute_force_protection', plugin('basic-auth', { brute_force_protection: { strategy: 'memory' } })],
     ['allow_origin_absent', plugin('cors', { allow_origin_absent: false })],
     ['algorithms', plugin('hmac-auth', { algorithms: ['hmac-sha224'] })],
-    ['ssl_verify', plugin('http-log', { ssl_verify: true, http_endpoint: 'https://logs.test' })],
-    ['ssl_verify', plugin('tcp-log', { ssl_verify: true, tls: true })],
     ['persistent_refresh_token', plugin('oauth2', { persistent_refresh_token: true })],
     ['ws_handshake', plugin('pre-function', { ws_handshake: ['return'] })],
     ['bind', plugin('session', { bind: ['ip'] })],

@@ -212,23 +212,18 @@ describe("Kong's variables", () => {
       expect((await configOf({})).database).to.equal(undefined)
     })
 
-    it("have Kong's user, database and verification as defaults", async () => {
+    it("have Kong's user and database as defaults, but verify the server", async () => {
       expect(await configOf({ KONG_DATABASE: 'postgres', KONG_PG_SSL: 'on' })).to.include({
         'postgres.host': '127.0.0.1',
         'postgres.user': 'kong',
         'postgres.database': 'kong',
         'postgres.ssl.enabled': true,
-        'postgres.ssl.verify': false,
+        'postgres.ssl.verify': true,
       })
     })
 
-    it("leave the verification of Troop's own TLS setting on", async () => {
-      const config = await configOf({ KONG_PG_HOST: 'db', TROOP_POSTGRES_SSL_ENABLED: 'true' })
-      expect(config['postgres.ssl.verify']).to.equal(true)
-    })
-
     it('verify the server against the trusted certificate', async () => {
-      const env = { KONG_PG_HOST: 'db', KONG_PG_SSL: 'on', KONG_PG_SSL_VERIFY: 'true' }
+      const env = { KONG_PG_HOST: 'db', KONG_PG_SSL: 'on' }
       expect(await configOf({ ...env, KONG_LUA_SSL_TRUSTED_CERTIFICATE: `system, ${file}` })).to.include({
         'postgres.ssl.verify': true,
         'postgres.ssl.certificate_authority': file,

@@ -4,10 +4,11 @@
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http'
 import https from 'node:https'
 import type { LookupFunction } from 'node:net'
-import type { ConnectionOptions } from 'node:tls'
+import type { ConnectionOptions, TLSSocket } from 'node:tls'
 import type { Clock, Timer } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { http } from '../../../base/http/http.ts'
+import { watchCertificate } from '../../../base/net/rejected-certificates.ts'
 import { type Dial, UnresponsiveAddresses } from '../../../base/net/unresponsive-addresses.ts'
 import { ClientLeft } from '../client-wait.ts'
 import { type OutgoingProxy, TunnelAgent } from './outgoing-proxy.ts'
@@ -175,6 +176,11 @@ class HttpAttempt {
       .on('socket', (socket) => {
         // Before Node 24.15, TLS sockets ignore the agent's `noDelay`.
         if (tls) socket.setNoDelay()
+        if (tls && !this.#request.reusedSocket)
+          watchCertificate(socket as TLSSocket, {
+            host: this.#request.host,
+            port: Number(request.port || 443),
+          })
         if (socket.connecting) socket.once(tls ? 'secureConnect' : 'connect', () => this.#noteProgress())
         else this.#noteProgress()
       })

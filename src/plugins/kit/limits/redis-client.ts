@@ -3,6 +3,7 @@ import { connect, isIP } from 'node:net'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import type { Redis, RedisOptions } from 'ioredis'
 import type { Clock } from '../../../base/clock.ts'
+import { watchCertificate } from '../../../base/net/rejected-certificates.ts'
 import type { Dial } from '../../../base/net/unresponsive-addresses.ts'
 import { once } from '../../../base/packages.ts'
 import type { PluginHost } from '../../api/host.ts'
@@ -36,7 +37,11 @@ export async function openClient(
       super(options.connectTimeout)
     }
     async connect() {
-      this.stream = options.tls ? connectTls({ ...address, ...options.tls }) : connect(address)
+      this.stream = options.tls
+        ? watchCertificate(connectTls({ ...address, ...options.tls }), address, {
+            serverName: 'config.redis.server_name',
+          })
+        : connect(address)
       return this.stream.once('error', (error) => {
         this.firstError = error
       })

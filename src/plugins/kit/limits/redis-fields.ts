@@ -19,7 +19,10 @@ const fields = {
   password: described(text({ referenceable: true, encrypted: true, len_min: 0 }), 'The Redis password.'),
   database: described({ type: 'integer', default: 0 }, 'The Redis database number.'),
   ssl: described(off, 'Connects to Redis with TLS.'),
-  ssl_verify: described(off, "Verifies the Redis server's certificate."),
+  ssl_verify: described(
+    { ...off, default: true, hasNewDefault: true },
+    "Verifies the Redis server's certificate.",
+  ),
   server_name: described(
     text({ required: false }),
     "The name in the Redis server's certificate, if it differs from `redis.host`.",

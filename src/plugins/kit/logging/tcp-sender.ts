@@ -4,6 +4,7 @@ import { connect, isIP, type LookupFunction, type Socket } from 'node:net'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import { type Timer, withTimeout } from '../../../base/clock.ts'
 import { type Address, formatAddress } from '../../../base/net/address.ts'
+import { watchCertificate } from '../../../base/net/rejected-certificates.ts'
 import { type Dial, UnresponsiveAddresses } from '../../../base/net/unresponsive-addresses.ts'
 import type { QueueOptions } from './queue-fields.ts'
 import { NotSent, type RecordSender } from './record-queue.ts'
@@ -81,7 +82,8 @@ export class TcpSender implements RecordSender {
   #connectTls(tls: ConnectionOptions, lookup: LookupFunction): Socket {
     const { host } = this.#options
     const servername = tls.servername ?? (isIP(host) === 0 ? host : '')
-    return connectTls({ ...this.#address, ...tls, servername, lookup })
+    const socket = connectTls({ ...this.#address, ...tls, servername, lookup })
+    return watchCertificate(socket, this.#address, { serverName: 'config.tls_sni' })
   }
 
   get #address(): Address {

@@ -180,7 +180,7 @@ end
 
 function M:ssl_handshake(_, server_name, verifies)
   if not self.peer then return nil, "closed" end
-  self.peer.tls, self.peer.server_name, self.peer.verifies = true, server_name, verifies == true
+  self.peer.tls, self.peer.server_name, self.peer.verifies = true, server_name, verifies ~= false
   return true
 end
 

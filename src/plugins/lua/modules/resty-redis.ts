@@ -82,9 +82,10 @@ function M:connect(address, port, options)
   if not tonumber(port) then error("bad argument #2 port: number expected, got " .. type(port)) end
   options = options or {}
   self.settings = { host = address, port = tonumber(port), database = options.db }
-  for _, name in ipairs { "ssl", "ssl_verify", "server_name", "username", "password" } do
+  for _, name in ipairs { "ssl", "server_name", "username", "password" } do
     self.settings[name] = options[name]
   end
+  self.settings.ssl_verify = options.ssl_verify ~= false
   local ok, err = run(self, {})
   if ok then return 1 end
   self.settings = nil

@@ -8,7 +8,7 @@ export const azureFunctions = defineShippedPlugin({
   about: {
     group: 'Respond without the service',
     purpose: 'Responds with the result of an Azure function.',
-    usualFields: ['appname', 'functionname', 'apikey', 'https_verify'],
+    usualFields: ['appname', 'functionname', 'apikey'],
   },
   priority: 749,
   traits: {

@@ -21,7 +21,10 @@ export const schema = {
       apikey: described(secret, 'The key to send to the function in `x-functions-key`.'),
       clientid: described(secret, 'The id to send to the function in `x-functions-clientid`.'),
       https: described({ type: 'boolean', default: true }, 'Calls the function over TLS.'),
-      https_verify: described({ type: 'boolean', default: false }, "Verifies the server's certificate."),
+      https_verify: described(
+        { type: 'boolean', default: true, hasNewDefault: true },
+        "Verifies the server's certificate.",
+      ),
       timeout: described(
         { type: 'number', default: 600_000 },
         'The timeout for the entire call, in milliseconds.',

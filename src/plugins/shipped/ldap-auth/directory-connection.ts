@@ -4,6 +4,7 @@ import { connect as connectTcp, isIP, type Socket } from 'node:net'
 import { connect as connectTls, type SecureContext } from 'node:tls'
 import { type Clock, withTimeout } from '../../../base/clock.ts'
 import { extentOf } from '../../../base/net/der.ts'
+import { watchCertificate } from '../../../base/net/rejected-certificates.ts'
 import type { Dial } from '../../../base/net/unresponsive-addresses.ts'
 import { bindRequest, type LdapResponse, parseResponse, startTlsRequest, unbindRequest } from './message.ts'
 
@@ -117,7 +118,7 @@ export class DirectoryConnection {
   async #encrypt(): Promise<void> {
     if (this.#closeError) throw this.#closeError
     if (this.#received.length > 0) throw new Error('the directory sent unexpected data before TLS')
-    const { host, verify, context } = this.#options
+    const { host, port, verify, context } = this.#options
     const plain = this.#socket
     plain.removeAllListeners('data')
     const socket = connectTls({
@@ -127,7 +128,7 @@ export class DirectoryConnection {
       rejectUnauthorized: verify,
       secureContext: context(),
     })
-    this.#socket = socket
+    this.#socket = watchCertificate(socket, { host, port }, { serverName: 'config.ldap_host' })
     this.#listen(socket)
     await once(socket, 'secureConnect')
   }

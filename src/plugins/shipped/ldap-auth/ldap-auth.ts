@@ -31,7 +31,7 @@ export const ldapAuth = defineShippedPlugin({
   about: {
     group: 'Authenticate callers',
     purpose: 'Checks a username and password against an LDAP server.',
-    usualFields: ['ldap_host', 'ldap_port', 'ldaps', 'start_tls', 'verify_ldap_host', 'base_dn', 'attribute'],
+    usualFields: ['ldap_host', 'ldap_port', 'ldaps', 'start_tls', 'base_dn', 'attribute'],
   },
   priority: 1200,
   traits: {
@@ -56,7 +56,10 @@ export const ldapAuth = defineShippedPlugin({
             flag(false),
             'Connects to the non-TLS port and then upgrades to TLS. It cannot be combined with `ldaps`.',
           ),
-          verify_ldap_host: described(flag(false), "Verifies the LDAP server's certificate."),
+          verify_ldap_host: described(
+            { ...flag(true), hasNewDefault: true },
+            "Verifies the LDAP server's certificate.",
+          ),
           base_dn: described(
             text({
               ...required,

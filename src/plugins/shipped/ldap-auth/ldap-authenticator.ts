@@ -5,6 +5,7 @@ import { ageMs, type ClockReading, readClocks } from '../../../base/clock.ts'
 import type { JsonObject, Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { formatAddress } from '../../../base/net/address.ts'
+import { ldapTlsPorts } from '../../../model/unverified-tls.ts'
 import { abortSignalOf } from '../../api/internal-request.ts'
 import type { NodeHost } from '../../api/node-host.ts'
 import { Refusal } from '../../api/plugin.ts'
@@ -145,12 +146,9 @@ function parsePair(value: string, config: JsonObject): Pair | undefined {
   return pair && { ...pair, password: withoutLineFeed(pair.password) }
 }
 
-/** LDAPS, and the global catalog of Active Directory over TLS. */
-const tlsPorts: ReadonlySet<number> = new Set([636, 3269])
-
 export function endpointOf(config: JsonObject): LdapEndpoint {
   const port = Number(config.ldap_port)
-  const isTls = tlsPorts.has(port) || config.ldaps === true
+  const isTls = ldapTlsPorts.has(port) || config.ldaps === true
   return {
     host: String(config.ldap_host),
     port,

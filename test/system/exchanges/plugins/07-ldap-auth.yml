@@ -29,7 +29,7 @@
         realm: null
         start_tls: false
         timeout: 10000
-        verify_ldap_host: false
+        verify_ldap_host: true
       consumer: null
       created_at: <now>
       enabled: true

@@ -36,7 +36,7 @@
           port: 6379
           server_name: null
           ssl: false
-          ssl_verify: false
+          ssl_verify: true
           timeout: 2000
           username: null
         redis_database: 0
@@ -45,7 +45,7 @@
         redis_port: 6379
         redis_server_name: null
         redis_ssl: false
-        redis_ssl_verify: false
+        redis_ssl_verify: true
         redis_timeout: 2000
         redis_username: null
       consumer: null

@@ -293,13 +293,13 @@ describe('the access phase of ldap-auth', () => {
       expect([directory.binds.length, plugin.lines]).deep.equal([17, []])
     })
 
-    it('verify the certificate only with verify_ldap_host, and send a host name as SNI @slow', async () => {
+    it('verify the certificate unless verify_ldap_host is off, and send a host name as SNI @slow', async () => {
       const encrypted = await startDirectory(true)
       const outcomes = []
       for (const config of [
-        {},
+        { verify_ldap_host: false },
+        { ldap_host: 'localhost', verify_ldap_host: false },
         { ldap_host: 'localhost' },
-        { ldap_host: 'localhost', verify_ldap_host: true },
       ]) {
         await configure({ ldaps: true, ldap_port: encrypted.port, ...config })
         outcomes.push(await logIn())

@@ -75,12 +75,12 @@ describe('the security plugins for routes', () => {
   const authorities = { ca_certificates: ['00000000-0000-4000-8000-000000000001'] }
   const service = { uri: 'http://auth.test' }
 
-  it("have Kong's defaults for LDAP and for certificates", async () => {
+  it("have Kong's defaults for LDAP and for certificates, but verify the directory", async () => {
     expect(await route.complete('ldap-auth', directory)).include({
       ldap_port: 389,
       ldaps: false,
       start_tls: false,
-      verify_ldap_host: false,
+      verify_ldap_host: true,
       cache_ttl: 60,
       header_type: 'ldap',
     })
