@@ -35,7 +35,7 @@ export type Setting = CommonSettingFields &
         /** Default: whole numbers only. */
         fractional?: true
       }
-    | { type: 'boolean'; default: boolean }
+    | { type: 'boolean'; default?: boolean }
     /** A number with its unit (`250ms`, `1s`, `2m`, `1h`), parsed to ms. */
     | { type: 'duration'; default?: string; minimum: string }
     /**

@@ -124,7 +124,10 @@ describe('a connection string, compared with psql', () => {
 
   async function byTroop(url: string, readUrl?: string): Promise<string | undefined> {
     const unused = { host: '127.0.0.1', port: closed, user: 'unused', database: 'unused' }
-    const database = new Database({ ...plainDatabase, ...unused, url, readUrl }, { logger: silentLogger })
+    const database = new Database(
+      { ...plainDatabase, ...unused, ssl: undefined, url, readUrl },
+      { logger: silentLogger },
+    )
     const query = sql.raw<{ session: string }>(session).execute(database.replica)
     return (await query.finally(() => database.stop())).rows[0]?.session
   }

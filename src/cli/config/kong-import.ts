@@ -99,7 +99,7 @@ async function transferOf(request: ImportRequest): Promise<Transfer> {
  */
 async function sourceOptions({ from, loaded: { config } }: ImportRequest): Promise<DatabaseOptions> {
   const connectTimeoutMs = config['postgres.connect_timeout']
-  const kongDefaults = { host: '127.0.0.1', port: 5432, user: 'kong', database: 'kong', ssl: false }
+  const kongDefaults = { host: '127.0.0.1', port: 5432, user: 'kong', database: 'kong', ssl: undefined }
   if (from !== undefined) return { ...kongDefaults, url: from, keyringKeys: [], connectTimeoutMs }
   if (config.database === undefined)
     throw new KongNotFound('no Postgres server is configured', "specify Kong's database with --from <url>")

@@ -9,8 +9,8 @@ export interface DatabaseOptions {
   readonly user: string
   readonly password?: string | undefined
   readonly database: string
-  /** False, true (verified against the system's authorities), or node:tls options. */
-  readonly ssl: boolean | ConnectionOptions
+  /** False, true (verified against the system's authorities), or node:tls options. Undefined is `prefer`. */
+  readonly ssl: boolean | ConnectionOptions | undefined
   /** A PEM file of authorities for the server's certificate, in place of the system's. */
   readonly authorityPath?: string | undefined
   /**

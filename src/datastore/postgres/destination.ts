@@ -17,7 +17,10 @@ export interface PostgresDestination extends Omit<DatabaseOptions, 'url'> {
 export type Candidate = readonly [ConnectionTarget, ...ConnectionTarget[]]
 
 export function primaryOf(options: DatabaseOptions): PostgresDestination {
-  const url = options.url === undefined ? plainUrl : withTlsDefault(parsePostgresUrl(options.url), options)
+  const url = withTlsDefault(
+    options.url === undefined ? plainUrl : { channel_binding: 'prefer', ...parsePostgresUrl(options.url) },
+    options,
+  )
   // Among several hosts libpq would accept a standby too, on which a node cannot even register.
   const isChecked = url.servers.length > 1 || (url.target_session_attrs ?? 'any') !== 'any'
   return withUrl(options, url, [isChecked ? 'read-write' : 'any'])
@@ -47,10 +50,11 @@ export function replicaOf(options: DatabaseOptions, readUrl: string): PostgresDe
 
 const plainUrl: PostgresUrl = { servers: [{ host: undefined, port: undefined }], connectTimeoutMs: undefined }
 
-/** libpq's defaults. `postgres.ssl.enabled` replaces that of `sslmode`. */
+/** `postgres.ssl.enabled` replaces libpq's default for `sslmode`. */
 function withTlsDefault(url: PostgresUrl, { ssl }: DatabaseOptions): PostgresUrl {
-  const sslmode = url.sslrootcert === 'system' ? 'verify-full' : 'prefer'
-  return { channel_binding: 'prefer', ...(!ssl && { sslmode }), ...url }
+  const needsTls = url.sslrootcert === 'system' || url.sslnegotiation === 'direct'
+  if (ssl || (ssl === false && !needsTls)) return url
+  return { sslmode: url.sslrootcert === 'system' ? 'verify-full' : 'prefer', ...url }
 }
 
 function withUrl(

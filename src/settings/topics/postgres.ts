@@ -90,11 +90,11 @@ export const postgresSettings = {
   },
   'postgres.ssl.enabled': {
     type: 'boolean',
-    default: false,
+    defaultText: 'TLS if the server offers it, as with `sslmode=prefer`',
     guard: true,
     help:
-      'Encrypts Postgres connections with [TLS](postgres.md#tls). An `sslmode` in `postgres.url` ' +
-      'overrides this setting.',
+      'Requires [TLS](postgres.md#tls) for Postgres connections, or disables it if `false`. An `sslmode` ' +
+      'in `postgres.url` overrides this setting.',
   },
   'postgres.ssl.verify': {
     type: 'boolean',

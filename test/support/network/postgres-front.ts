@@ -8,6 +8,9 @@ import { freePort } from './free-port.ts'
 const sslRequestCode = 80877103
 
 export class PostgresFront {
+  /** The number of connections with and without TLS. */
+  encrypted = 0
+  plain = 0
   readonly #server: Server
   readonly #sockets = new Set<Socket>()
   #context: SecureContext | undefined
@@ -46,6 +49,7 @@ export class PostgresFront {
 
   #join(client: Socket, first: Buffer, server: Socket): void {
     const secureContext = first.readInt32BE(4) === sslRequestCode ? this.#context : undefined
+    this[secureContext ? 'encrypted' : 'plain']++
     if (secureContext) client.write('S')
     else server.write(first)
     const side = secureContext
