@@ -55,6 +55,10 @@ const reresolveMs = 1000
 const outageMs = 60_000
 /** Time that an IPv4 result waits for IPv6 (RFC 8305, 3). */
 const otherFamilyMs = 50
+/** An address can pass to another server long before its TTL ends, and connections to it then succeed. */
+const ttlMsMax = 30_000
+/** Docker's name server gives 600 seconds, although a new container takes over a free address at once. */
+const dockerTtlMsMax = 5000
 /** How long SRV records are cached, since node:dns does not return their TTL. */
 const srvTtlMs = 5000
 /** How long to cache that a name exists but has no SRV records. */
@@ -365,7 +369,11 @@ export class HostResolver {
   }
 
   #hostOf(name: string, records: readonly DnsRecord[]): ResolvedHost {
-    const { clock, validMs = Math.min(...records.map(({ ttl }) => ttl)) * 1000 } = this.#options
+    const ttlMs = Math.min(
+      this.#servers.isDocker ? dockerTtlMsMax : ttlMsMax,
+      ...records.map(({ ttl }) => ttl * 1000),
+    )
+    const { clock, validMs = ttlMs } = this.#options
     const until = clock.monotonic() + validMs
     return { name, addresses: records.map(toAddress), until, expiresAt: until, uses: 0 }
   }

@@ -10,6 +10,8 @@ const serverErrors = ['ESERVFAIL', 'EREFUSED', 'ENOTIMP']
 const notFoundCodes = ['ENODATA', 'ENOTFOUND', 'EBADNAME']
 
 export class NameServers {
+  /** True if the first server is Docker's (https://docs.docker.com/engine/network/#dns-services). */
+  readonly isDocker: boolean
   readonly #all: Resolver
   /** One resolver for each server. The first server is last, since it is usually the one that has failed. */
   readonly #fallbacks: readonly Resolver[]
@@ -18,6 +20,7 @@ export class NameServers {
   constructor(servers: readonly string[] | undefined, timeoutMs: number) {
     this.#all = resolverOf(servers, timeoutMs, 2)
     const [first, ...others] = servers ?? this.#all.getServers()
+    this.isDocker = first?.split(':')[0] === '127.0.0.11'
     const order = first && others.length > 0 ? [...others, first] : []
     this.#fallbacks = order.map((server) => resolverOf([server], timeoutMs, 1))
   }

@@ -21,10 +21,10 @@ export const dnsSettings = {
   'dns.valid_ttl': {
     type: 'duration',
     minimum: '0ms',
-    defaultText: "each record's TTL",
+    defaultText: "each record's TTL, but at most 30s, or 5s with Docker's DNS server",
     help:
       'How long DNS responses are cached. A shorter time picks up a replaced container sooner, at the ' +
-      "cost of more queries. Docker's DNS server uses a TTL of 600 seconds.",
+      'cost of more queries.',
   },
   'dns.stale_ttl': {
     type: 'duration',

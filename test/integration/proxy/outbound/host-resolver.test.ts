@@ -126,10 +126,10 @@ describe('host resolver', () => {
   })
 
   it('caches a response for its TTL, also one without addresses', async () => {
-    dns.names.set('a.test', { addresses: ['10.0.0.1'], ttlSeconds: 60 })
+    dns.names.set('a.test', { addresses: ['10.0.0.1'], ttlSeconds: 20 })
     expect(await addresses('a.test')).deep.equal(['10.0.0.1'])
     dns.names.set('a.test', { addresses: ['10.0.0.2'], ttlSeconds: 0 })
-    clock.advance(59_999)
+    clock.advance(19_999)
     expect(await addresses('a.test')).deep.equal(['10.0.0.1'])
     expect(questions()).deep.equal(['A a.test'])
     clock.advance(2)
@@ -138,6 +138,25 @@ describe('host resolver', () => {
     expect(await addresses('a.test')).deep.equal(['10.0.0.3'])
     expect(questions()).length(3)
   })
+
+  for (const [server, validMs, keptMs] of [
+    ['127.0.0.1', undefined, 30_000],
+    ['127.0.0.11', undefined, 5000],
+    ['127.0.0.11', 90_000, 90_000],
+  ] as const)
+    it(`keeps an answer of ${server} with a TTL of 600 s for ${keptMs} ms`, async function () {
+      if (!(await canBind({ host: server, port: 0 }))) this.skip()
+      await dns.stop()
+      dns = await new DnsServer().start(server)
+      names = namesOn(clock, 5000, { validMs })
+      dns.names.set('a.test', { addresses: ['10.0.0.1'], ttlSeconds: 600 })
+      await addresses('a.test')
+      dns.names.set('a.test', { addresses: ['10.0.0.2'], ttlSeconds: 600 })
+      clock.advance(keptMs - 1)
+      expect(await addresses('a.test')).deep.equal(['10.0.0.1'])
+      clock.advance(2)
+      expect(await addresses('a.test')).deep.equal(['10.0.0.2'])
+    })
 
   it('sends one query for concurrent lookups of a name', async () => {
     dns.names.set('a.test', { addresses: ['10.0.0.1'], ttlSeconds: 60 })
