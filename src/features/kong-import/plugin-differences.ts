@@ -68,8 +68,11 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
     "the service is called with its own settings, not the plugin's",
     'the model does not see the fields that response-transformer removes or replaces',
   ],
-  'aws-lambda': () => [
+  'aws-lambda': ({ is_proxy_integration, unhandled_status }) => [
     ...serverlessDifferences,
+    !is_proxy_integration &&
+      unhandled_status === null &&
+      act("a function's error gives 502 instead of 200; set unhandled_status to pass it on"),
     'events, error statuses and credential lookup differ slightly',
   ],
   'azure-functions': () => serverlessDifferences,

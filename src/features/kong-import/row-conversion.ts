@@ -22,7 +22,7 @@ export async function convertRow(
   references: References,
   isLuaPlugin: boolean,
 ): Promise<Conversion> {
-  const fields = withoutUnset(entity, fieldsOf(entity, kongRow))
+  const fields = withKongDefaults(withoutUnset(entity, fieldsOf(entity, kongRow)))
   const encrypted = findEncrypted(fields, [])
   // Otherwise the ciphertext, which is in every backup of Kong, would itself become the secret.
   if (encrypted.length > 0 && secretsGrantAccess(entity, fields))
@@ -47,6 +47,13 @@ export async function convertRow(
     stored: { ...toStored(entity, row, 0), ...expiryOf(entity, kongRow) },
     warnings: [...new Set(warnings.map(describeWarning))],
   }
+}
+
+/** A row from before Kong 3.8 lacks `empty_arrays_mode`. Kong reads that as `legacy`, unlike Troop. */
+function withKongDefaults(row: JsonObject): JsonObject {
+  const { name, config } = row
+  if (name !== 'aws-lambda' || !isObject(config)) return row
+  return { ...row, config: { ...config, empty_arrays_mode: config.empty_arrays_mode ?? 'legacy' } }
 }
 
 /** Kong Enterprise begins each encrypted value with this prefix. */

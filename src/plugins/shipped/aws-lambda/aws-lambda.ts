@@ -8,7 +8,7 @@ export const awsLambda = defineShippedPlugin({
   about: {
     group: 'Respond without the service',
     purpose: 'Responds with the result of an AWS Lambda function.',
-    usualFields: ['function_name', 'aws_region', 'awsgateway_compatible', 'is_proxy_integration', 'log_type'],
+    usualFields: ['function_name', 'aws_region', 'awsgateway_compatible', 'is_proxy_integration'],
   },
   priority: 750,
   traits: {

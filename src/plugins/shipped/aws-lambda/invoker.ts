@@ -27,7 +27,7 @@ function invoker(client: FunctionClient, host: NodeHost): Invoke<LambdaConfig> {
       headers: {
         'content-type': 'application/json',
         'x-amz-invocation-type': config.invocation_type,
-        'x-amz-log-type': config.log_type,
+        'x-amz-log-type': 'None',
       },
       credentials: await whileClientWaits(sources.read(config), signal),
       body: serializeEvent(request, forwarded, config),

@@ -21,11 +21,14 @@ type HeaderLine = readonly [name: string, value: string]
 
 const quote = 0x22
 
-/** @throws {Refusal} with 502 if a proxy integration has a malformed result, {ParseRejected} */
+/** @throws {Refusal} with 502 if the function has failed or its result is malformed, {ParseRejected} */
 export function responseOf(result: HttpResult, config: LambdaConfig, memory: ParseMemory): HttpResult {
-  if (config.is_proxy_integration) return proxyIntegrationResponse(result, memory)
-  const { status, headers, body } = result
+  const { status, body } = result
+  const headers: HttpResult['headers'] = { ...result.headers, 'x-amz-log-result': undefined }
+  if (config.is_proxy_integration) return proxyIntegrationResponse({ status, headers, body }, memory)
   const isUnhandled = headers['x-amz-function-error']?.[0] === 'Unhandled'
+  // Lambda reports an exception with status 200, and with the stack trace as the body.
+  if (isUnhandled && config.unhandled_status === null) throw new Refusal(502, 'The function has failed')
   const isJson = isJsonType(headers['content-type']?.[0] ?? '')
   return {
     status: isUnhandled ? (config.unhandled_status ?? status) : status,

@@ -36,9 +36,9 @@ export const schema = {
         text({ ...required, default: 'RequestResponse', one_of: ['RequestResponse', 'Event', 'DryRun'] }),
         'Whether Lambda waits for the result, queues the event, or only validates the call.',
       ),
-      log_type: described(
-        text({ ...required, default: 'Tail', one_of: ['Tail', 'None'] }),
-        "With `Tail`, clients receive the end of the function's log in `X-Amz-Log-Result`.",
+      log_type: withoutEffect(
+        text({ ...required, default: 'None', hasNewDefault: true, one_of: ['Tail', 'None'] }),
+        "clients never receive the function's log",
       ),
       awsgateway_compatible: described(
         off,
@@ -53,10 +53,10 @@ export const schema = {
       is_proxy_integration: described(off, "Uses the status, headers and body from the function's result."),
       unhandled_status: described(
         integer(100, 999),
-        'The status code to return if the function has an unhandled error.',
+        'The status code with which clients receive an unhandled error, including its stack trace. If not set, they receive a 502 without details.',
       ),
       empty_arrays_mode: described(
-        text({ ...required, default: 'legacy', one_of: ['legacy', 'correct'] }),
+        text({ ...required, default: 'correct', hasNewDefault: true, one_of: ['legacy', 'correct'] }),
         'With `legacy`, each `[]` in a result becomes `{}`, unless `is_proxy_integration` is set.',
       ),
       host: described(text({ format: host }), "The Lambda host to use instead of the region's default."),

@@ -62,7 +62,7 @@ describe('aws-lambda', () => {
       url: '/2015-03-31/functions/1%3Afunction%3Aa/invocations?Qualifier=%24LATEST',
       body: '{}',
     })
-    expect(lambda.seen[0]?.headers).include({ 'x-amz-invocation-type': 'Event', 'x-amz-log-type': 'Tail' })
+    expect(lambda.seen[0]?.headers).include({ 'x-amz-invocation-type': 'Event', 'x-amz-log-type': 'None' })
     expect(plugin.upstream.requests).equal(0)
   })
 
@@ -208,9 +208,24 @@ describe('aws-lambda', () => {
 
   it('rewrites empty arrays only in the legacy mode, and never in strings', async () => {
     answer(200, '[[ ],"\\"[]ü",12345678901234567890]')
-    expect((await plugin.send('/')).body).equal('[{},"\\"[]ü",12345678901234567890]')
-    await configure({ empty_arrays_mode: 'correct' })
     expect((await plugin.send('/')).body).include('[[ ],')
+    await configure({ empty_arrays_mode: 'legacy' })
+    expect((await plugin.send('/')).body).equal('[{},"\\"[]ü",12345678901234567890]')
+  })
+
+  it("keeps the function's log from clients, also with log_type Tail", async () => {
+    answer(200, '{"statusCode":200}', { 'X-Amz-Log-Result': btoa('the log') })
+    for (const is_proxy_integration of [false, true]) {
+      await configure({ log_type: 'Tail', is_proxy_integration })
+      expect((await plugin.send('/')).headers).not.have.property('x-amz-log-result')
+    }
+  })
+
+  it('responds to an exception with 502, without its stack trace', async () => {
+    answer(200, '{"errorMessage":"no","trace":["/var/task/a.js"]}', { 'X-Amz-Function-Error': 'Unhandled' })
+    const { status, body } = await plugin.send('/')
+    expect([status, JSON.parse(body).message]).deep.equal([502, 'The function has failed'])
+    expect(body).not.include('/var/task')
   })
 
   it('gives unhandled_status only to an unhandled error', async () => {
