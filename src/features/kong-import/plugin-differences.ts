@@ -82,7 +82,11 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
     hasMatch(headers, /^\*$/) && act('* in headers also covers Authorization and requests with credentials'),
   ],
   datadog: ({ metrics }) => ['the service tag keeps its dots', isSampled(metrics) && samplingDifference],
-  'grpc-gateway': () => [grpcDifference, 'path values take precedence over body values'],
+  'grpc-gateway': () => [
+    grpcDifference,
+    'path values take precedence over body values',
+    act('pages on other origins need the cors plugin'),
+  ],
   'grpc-web': () => [grpcDifference],
   'hmac-auth': () => ['a signed digest must match the body, and the signed date must be recent'],
   'http-log': ({ http_endpoint }) => [

@@ -13,7 +13,6 @@ import { CallOutcome, translateHead } from '../../kit/grpc/call-outcome.ts'
 import { frame, readableCodings } from '../../kit/grpc/frames.ts'
 import type { JsonMethod } from '../../kit/grpc/json-methods.ts'
 import { checkProto, protoNeeded, readOnce } from '../../kit/grpc/proto-field.ts'
-import { isOriginDecided } from '../../kit/origin-decision.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { forAllProtocols } from '../../kit/schema-fields.ts'
 import { type Binding, findBinding, readBindings } from './bindings.ts'
@@ -45,7 +44,6 @@ export const grpcGateway = defineShippedPlugin({
       return startCall(request, await bindingsOf(config))
     },
     headers(response, _config, request) {
-      if (!isOriginDecided(request)) response.headers.set('Access-Control-Allow-Origin', '*')
       const call = calls.get(request)
       if (call?.outcome.takeResponse()) translate(response, call)
     },

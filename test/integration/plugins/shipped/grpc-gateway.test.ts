@@ -58,7 +58,8 @@ describe('grpc-gateway', () => {
   it('calls the method of a path with the headers as metadata, and responds with JSON', async () => {
     const { status, headers, body } = await send('GET /books/dune', undefined, ['X-Team', 'blue'])
     expect([status, JSON.parse(body).name]).deep.equal([200, 'dune'])
-    expect(headers).include({ 'content-type': 'application/json', 'access-control-allow-origin': '*' })
+    expect(headers).include({ 'content-type': 'application/json' })
+    expect(headers).not.have.property('access-control-allow-origin')
     expect(server.calls.at(-1)?.get('x-team')).deep.equal(['blue'])
   })
 
@@ -251,7 +252,6 @@ describe('grpc-gateway', () => {
     const { status, headers } = await send('OPTIONS /books/a', undefined, asked)
     expect(status).equal(200)
     expect(headers).include({
-      'access-control-allow-origin': '*',
       'access-control-allow-headers': 'authorization',
     })
   })
