@@ -3,6 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { hasBody } from '../../base/http/request-body.ts'
 import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
+import { resetSocket, resetUnlessEnded } from '../../base/os/socket-reset.ts'
 import { freeAfterWrite } from '../../base/spare-bytes.ts'
 import { headerFlags } from '../http/field-names.ts'
 import { Headers } from '../http/headers.ts'
@@ -20,6 +21,8 @@ export class HttpReply extends SocketReply implements Reply {
   /** The headers as sent. */
   #headers = new Headers()
   #isBodiless = false
+  /** True if only the close of the connection marks the end of the body, as for HTTP/1.0 without a length. */
+  #endsByClose = false
   #hasBodyBegun = false
   /** The first chunk, which waits with the head until the flush. */
   #firstChunk: Uint8Array | undefined
@@ -84,9 +87,20 @@ export class HttpReply extends SocketReply implements Reply {
     this.#headers = sent
     this.#isBodiless = method === 'HEAD' || isBodilessStatus(status)
     this.#response.writeHead(status, reasonPhraseOf(status, reason), sent.raw())
+    if (httpVersionMinor === 0) this.#guardClose()
     // The body may take long. If its first chunk follows in this event loop iteration, both are sent in one
     // packet.
     this.scheduleFlush()
+  }
+
+  /** A client would take an orderly close for the end of the body (RFC 9112, 8). */
+  #guardClose(): void {
+    this.#endsByClose =
+      !this.#isBodiless && !this.#response.chunkedEncoding && !this.#headers.has('content-length')
+    if (!this.#endsByClose) return
+    resetUnlessEnded(this.socket)
+    // node:http ends the connection in order when the client half-closes it.
+    this.socket.prependOnceListener('end', () => this.isOpen && resetSocket(this.socket))
   }
 
   /**
@@ -157,7 +171,7 @@ export class HttpReply extends SocketReply implements Reply {
       this.#sendHead()
       this.socket.uncork()
     }
-    this.abortSocket()
+    this.abortSocket(this.#endsByClose ? resetSocket : undefined)
   }
 
   override reset(): void {

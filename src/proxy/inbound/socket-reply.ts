@@ -87,12 +87,12 @@ export abstract class SocketReply implements Flushable {
    * TLS starts a queued write only at the end of the event loop iteration, so closing at once would lose that
    * write.
    */
-  protected abortSocket(): void {
+  protected abortSocket(close: (socket: Socket) => void = (socket) => socket.destroy()): void {
     const { socket } = this
     this.isAborted = true
     if ('encrypted' in socket && socket.writableLength > 0)
-      this.context.writes.add({ flush: () => socket.destroy() })
-    else socket.destroy()
+      this.context.writes.add({ flush: () => close(socket) })
+    else close(socket)
   }
 
   protected scheduleFlush(): void {

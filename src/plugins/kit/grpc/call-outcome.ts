@@ -1,10 +1,11 @@
 // Observes the response to a gRPC call, for clients that cannot read its trailers.
 
 import { describeError } from '../../../base/errors.ts'
+import { httpStatusOfGrpc, unknownCode } from '../../../base/http/grpc-codes.ts'
 import { type ParseMemory, ParseRejected } from '../../../base/parsing/parse-memory.ts'
 import { BodyBudgetSpent, type BodyHold } from '../../api/body-hold.ts'
 import type { PluginHeaders, ResponseObserver } from '../../api/request.ts'
-import { InvalidResponse } from '../../api/response.ts'
+import { InvalidResponse, type PluginResponse } from '../../api/response.ts'
 import { readMessages } from './frames.ts'
 import type { JsonMethod } from './json-methods.ts'
 
@@ -76,32 +77,38 @@ export class CallOutcome implements ResponseObserver {
   }
 
   /**
-   * Translates the messages to lines of JSON. Only the head can report a failure, so nothing is yielded
+   * Translates the messages to lines of JSON. Only the head can report a gRPC status, so nothing is yielded
    * before the end of the call, or before the first message of a stream.
-   *
-   * @returns  the `grpc-status` of a call that has failed before any output, which is then in `headers` and
-   *   has no body
+   * @throws {InvalidResponse} if a stream fails later, so that its response is aborted
    */
   async *asJson(
     body: AsyncIterable<Buffer>,
     method: JsonMethod,
-    headers: PluginHeaders,
-  ): AsyncGenerator<Uint8Array, string | undefined> {
+    response: PluginResponse,
+  ): AsyncGenerator<Uint8Array, void> {
     const texts = lines(this.jsonMessages(body, method), method)
     const first = await texts.next()
     const second = first.done || method.isStream ? undefined : await texts.next()
     const hasEnded = first.done || second?.done
-    if (hasEnded && this.#trailers.get('grpc-status') !== '0') {
-      for (const name of statusNames) headers.set(name, this.#trailers.get(name) ?? '')
-      exposeStatus(
-        headers,
-        [...this.#trailers.keys()].filter((name) => headers.has(name)),
-      )
-      return this.#trailers.get('grpc-status')
-    }
+    if (hasEnded && this.#status !== '0') return this.#reportInHead(response)
     for (const held of [first, second]) if (held?.value) yield held.value
     yield* texts
-    return undefined
+    if (this.#status !== '0')
+      throw new InvalidResponse(`a gRPC stream has ended with status ${Number(this.#status)}`)
+  }
+
+  get #status(): string | undefined {
+    return this.#trailers.get('grpc-status')
+  }
+
+  #reportInHead(response: PluginResponse): void {
+    const { headers } = response
+    response.status = httpStatusOfGrpc(Number(this.#status) || unknownCode)
+    for (const name of statusNames) headers.set(name, this.#trailers.get(name) ?? '')
+    exposeStatus(
+      headers,
+      [...this.#trailers.keys()].filter((name) => headers.has(name)),
+    )
   }
 }
 

@@ -2,7 +2,6 @@
 // (https://google.aip.dev/127).
 
 import { withErrorText } from '../../../base/http/error-templates.ts'
-import { httpStatusOfGrpc, unknownCode } from '../../../base/http/grpc-codes.ts'
 import { ParseRejected } from '../../../base/parsing/parse-memory.ts'
 import { described, record, text } from '../../../model/fields.ts'
 import { holdBodyOf, parseMemoryOf } from '../../api/internal-request.ts'
@@ -91,18 +90,12 @@ async function startCall(
   return undefined
 }
 
-function translate(response: PluginResponse, call: Call): void {
+function translate(response: PluginResponse, { method, outcome }: Call): void {
   translateHead(response.headers, 'application/json', true)
-  response.pipeBody((body) => translated(body, response, call), { holdsHead: true, dropsTrailers: true })
-}
-
-async function* translated(
-  body: AsyncIterable<Buffer>,
-  response: PluginResponse,
-  { method, outcome }: Call,
-): AsyncGenerator<Uint8Array> {
-  const failure = yield* outcome.asJson(body, method, response.headers)
-  if (failure !== undefined) response.status = httpStatusOfGrpc(Number(failure) || unknownCode)
+  response.pipeBody((body) => outcome.asJson(body, method, response), {
+    holdsHead: true,
+    dropsTrailers: true,
+  })
 }
 
 /** The reason is truncated, since it may quote a large value. */

@@ -61,7 +61,10 @@ export class WebCall {
     translateHead(headers, this.#type, this.#format.isJson)
     const options = { dropsTrailers: true }
     if (method && !this.#format.hasFrames)
-      response.pipeBody((body) => this.outcome.asJson(body, method, headers), { ...options, holdsHead: true })
+      response.pipeBody((body) => this.outcome.asJson(body, method, response), {
+        ...options,
+        holdsHead: true,
+      })
     else response.pipeBody((body) => this.#withFrames(body), options)
   }
 

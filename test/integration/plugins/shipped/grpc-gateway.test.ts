@@ -266,7 +266,7 @@ describe('grpc-gateway', () => {
     ])
   })
 
-  it('maps every status, also one in the trailers after a message @slow', async () => {
+  it('maps every status, also one in the trailers after a message, and aborts a failed stream @slow', async () => {
     const sessions: Http2Session[] = []
     const late = createServer().on('session', (session) => sessions.push(session))
     late.on('stream', (stream: ServerHttp2Stream, headers) => {
@@ -283,6 +283,12 @@ describe('grpc-gateway', () => {
       expect(statuses.join(' ')).equal(
         '200 499 500 400 504 404 409 403 429 400 409 400 500 500 503 500 401 500',
       )
+      const stream = (code: string) =>
+        send('GET /books/a:twice', undefined, ['X-Status', code]).then(
+          ({ status }) => status,
+          ({ code }) => code,
+        )
+      expect([await stream('0'), await stream('13')]).deep.equal([200, 'ECONNRESET'])
     } finally {
       for (const session of sessions) session.destroy()
       late.close()

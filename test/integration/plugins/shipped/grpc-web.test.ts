@@ -237,7 +237,7 @@ describe('grpc-web', () => {
         method: 'POST',
         body: '{}',
       })
-      expect([status, headers['grpc-status'], body]).deep.equal([200, '9', ''])
+      expect([status, headers['grpc-status'], body]).deep.equal([400, '9', ''])
     })
 
     it('keeps the digits of large integers, and writes floats in their shortest form', async () => {

@@ -1,6 +1,8 @@
 // Bytes that the gateway has accepted for a client are delivered before its response is broken off.
 import { randomBytes } from 'node:crypto'
+import type { ServerResponse } from 'node:http'
 import { constants } from 'node:http2'
+import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import { gzipSync, constants as zlib } from 'node:zlib'
 import { expect } from 'chai'
@@ -21,8 +23,9 @@ import {
 } from '../../../support/proxy/http2-frames.ts'
 import { route } from '../../../support/proxy/models.ts'
 import { forEachProtocol } from '../../../support/proxy/protocol-variants.ts'
+import { connect, connectTls } from '../../../support/proxy/raw-http.ts'
 import { type ScriptedCall, ScriptedGrpcService } from '../../../support/proxy/scripted-grpc-service.ts'
-import { until } from '../../../support/wait.ts'
+import { nextEvent, until } from '../../../support/wait.ts'
 
 const events = Array.from({ length: 3000 }, () => `data: ${randomBytes(46).toString('hex')}\n\n`)
 const burst = Buffer.from(events.join(''))
@@ -108,6 +111,57 @@ forEachProtocol('a response that is broken off after a burst', (way) => {
 
   it('arrives if the plugin fails', () => expectBurst('fails-late', ['first']))
 })
+
+for (const isEncrypted of [false, true])
+  describe(`a response to HTTP/1.0 without a length${isEncrypted ? ', over TLS' : ''}`, () => {
+    let upstream: Upstream
+    let gateway: TestGateway
+
+    beforeEach(async () => {
+      upstream = await new Upstream().start()
+      gateway = await new TestGateway({ graceMs: 0 }).start()
+      route.forward(gateway, { path: '/', url: upstream.url })
+    })
+    afterEach(async () => {
+      await gateway.stop()
+      await upstream.stop()
+    })
+
+    /** Calls `next` once the client has the first part of the body. Returns how the connection ends. */
+    async function endAfter(next: (response: ServerResponse, client: Socket) => void): Promise<string> {
+      const begun = Promise.withResolvers<ServerResponse>()
+      upstream.answer = (_, response) => void response.write('first', () => begun.resolve(response))
+      const client = await (isEncrypted ? connectTls(gateway.tlsPort) : connect(gateway.port))
+      let text = ''
+      client.on('data', (chunk) => {
+        text += chunk
+      })
+      client.write('GET / HTTP/1.0\r\nHost: test\r\n\r\n')
+      await until(() => text.endsWith('first'))
+      const ended = nextEvent(client, 'end').then(
+        () => `end after ${text.slice(-4)}`,
+        ({ code }) => code,
+      )
+      next(await begun.promise, client)
+      return ended
+    }
+
+    it('is closed in order if it is complete', async () => {
+      expect(await endAfter((response) => response.end(`${burst}last`))).to.equal('end after last')
+    })
+
+    it('is reset if the service breaks off', async () => {
+      expect(await endAfter((response) => response.socket?.end())).to.equal('ECONNRESET')
+    })
+
+    it('is reset if the client half-closes', async () => {
+      expect(await endAfter((_, client) => client.end())).to.equal('ECONNRESET')
+    })
+
+    it('is reset if the gateway stops', async () => {
+      expect(await endAfter(() => void gateway.stop())).to.equal('ECONNRESET')
+    })
+  })
 
 describe('a gRPC response that is broken off while its client has no window', () => {
   const message = `\0\0\0\x03\xe8${'m'.repeat(1000)}`

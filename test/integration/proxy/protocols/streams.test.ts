@@ -214,7 +214,7 @@ describe('a stream route', () => {
       expect(await endOf(client)).to.equal('ECONNRESET')
     })
 
-    it('closes a connection after the longer of its timeouts without a byte', async () => {
+    it('resets a connection after the longer of its timeouts without a byte', async () => {
       addRoute({ port: await serve(greet), read_timeout: 400, write_timeout: 4000 })
       const [client, service] = await openPair()
       for (let i = 0; i < 3; i++) {
@@ -222,8 +222,9 @@ describe('a stream route', () => {
         client.write('still here')
         await nextEvent(service, 'data')
       }
+      const ends = Promise.all([endOf(client), endOf(service)])
       clock.advance(5000)
-      await received(client)
+      expect(await ends).to.deep.equal(['ECONNRESET', 'ECONNRESET'])
     })
 
     it('closes connections without a route, or whose service is disabled, missing or down', async () => {
@@ -267,7 +268,7 @@ describe('a stream route', () => {
       expect(isDrained).to.equal(false)
       void inbound.stop()
       clock.advance(1000)
-      await Promise.all([drained, received(client)])
+      expect(await Promise.all([drained, endOf(client)])).to.include('ECONNRESET')
     })
   })
 
