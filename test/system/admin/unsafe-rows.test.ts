@@ -90,6 +90,32 @@ describe('an unsafe plugin configuration', () => {
     expect(stored.map(({ body }) => body.protocol)).deep.equal(['https', 'grpcs', 'https'])
   })
 
+  it('is exported with verification spelled out, and named by validate if that is off', async () => {
+    await using resources = new AsyncDisposableStack()
+    const ldap = { ldap_host: 'ldap.test', ldaps: true, base_dn: 'dc=test', attribute: 'uid' }
+    const plugins = [
+      { name: 'ldap-auth', config: { ...ldap, verify_ldap_host: false } },
+      { name: 'rate-limiting', config: { minute: 5, policy: 'redis', redis: { host: '127.0.0.1' } } },
+      { name: 'azure-functions', config: { appname: 'shop', functionname: 'orders' } },
+      { name: 'aws-lambda', config: { function_name: 'orders' } },
+    ]
+    const node = await group.start({ apply_text: JSON.stringify({ _format_version: '3.0', plugins }) })
+    const { config } = (await node.askGateway('GET', '/config')).body
+    for (const field of [
+      'verify_ldap_host: false',
+      'ssl_verify: true',
+      'https_verify: true',
+      'log_type: None',
+      'empty_arrays_mode: correct',
+    ])
+      expect(config).include(field)
+
+    const line = resources.adopt(await CommandLine.on(group.database), (made) => made.remove())
+    await writeFile(join(line.dir, 'kong.yml'), config)
+    const { code, stderr } = await line.troop('config', 'validate', join(line.dir, 'kong.yml'))
+    expect([code, stderr.match(/config\.\S+ is off/g)]).deep.equal([0, ['config.verify_ldap_host is off']])
+  })
+
   it('is rejected by apply and named by validate, which also names the stricter checks', async () => {
     await using resources = new AsyncDisposableStack()
     const node = await group.start()

@@ -78,6 +78,21 @@ describe('the differences from Kong', () => {
       .not.include('certificate')
   })
 
+  it('include TLS without verification, and log receivers that are now verified', async () => {
+    const config = { appname: 'shop', functionname: 'orders', https_verify: false }
+    expect((await findingsOf('plugins', { name: 'azure-functions', config })).join()).include(
+      'config.https_verify is off',
+    )
+    const logger = { name: 'http-log', config: { http_endpoint: 'https://logs.test' } }
+    expect((await findingsOf('plugins', logger)).join()).include("verifies the receiver's certificate")
+  })
+
+  it('do not change how an aws-lambda from before Kong 3.8 writes empty arrays', async () => {
+    const row = { name: 'aws-lambda', config: { function_name: 'orders' } }
+    const result = await convertRow(model, entityOf('plugins'), row, references, false)
+    expect(result).nested.include({ 'stored.config.empty_arrays_mode': 'legacy' })
+  })
+
   it("come first if they need action, share a line, and show a plugin's route or service", () => {
     const forecast = newForecast()
     forecast.add(entityOf('services'), { id: 's', name: 'shop' })
