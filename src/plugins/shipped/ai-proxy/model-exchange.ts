@@ -22,6 +22,15 @@ import { type ProxyConfig, providersOf } from './proxy-fields.ts'
  */
 const payloadBytesMax = 256 * 1024
 
+const privateHeaders = [
+  'set-cookie',
+  'alt-svc',
+  'strict-transport-security',
+  'openai-organization',
+  'openai-project',
+  'anthropic-organization-id',
+]
+
 export class ModelExchange {
   readonly meter: UsageMeter
   readonly #request: TypedRowsRequest
@@ -101,11 +110,11 @@ export class ModelExchange {
   }
 
   /**
-   * Redacts keys, and drops the headers that concern the provider's own site. Plugins run later, so their
-   * cookies stay.
+   * Redacts keys, and drops the headers that concern the provider's own site or identify the account.
+   * Plugins run later, so their cookies stay.
    */
   #cleanHead(headers: PluginResponse['headers']): void {
-    for (const name of ['set-cookie', 'alt-svc', 'strict-transport-security']) headers.remove(name)
+    for (const name of privateHeaders) headers.remove(name)
     this.#keys.cleanHeaders(headers)
   }
 

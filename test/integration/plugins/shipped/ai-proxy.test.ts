@@ -438,6 +438,7 @@ describe('ai-proxy @slow', () => {
               'X-Quote': quote,
               'Content-Encoding': 'gzip',
               'Set-Cookie': 'a=b',
+              'OpenAI-Organization': 'shop',
             })
             response.addTrailers({ 'X-Late': quote })
             response.end(gzipSync(quote + quote.replaceAll('/', '\\/')))
@@ -446,7 +447,7 @@ describe('ai-proxy @slow', () => {
         }
         for (const { body } of responses) expect(body).include('REDACTED')
         expect(JSON.stringify([responses, at.records, at.plugin.gateway.lines])).not.match(
-          /sk-secret|set-cookie/,
+          /sk-secret|set-cookie|openai-organization/,
         )
         expect(JSON.stringify(at.first.asked)).not.include('two')
         expect(JSON.stringify(at.second.asked).match(/sk-secret[^"]*/g)).deep.equal(['sk-secret/two'])
