@@ -144,6 +144,7 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
   session: () => [
     newLogin,
     'a session ends at a logout, and when its credential or token is deleted or expires',
+    "the service does not get the session's cookies",
   ],
   'standard-webhooks': () => ['a timestamp that is far in the future or fractional is rejected'],
   statsd: ({ metrics }) => [

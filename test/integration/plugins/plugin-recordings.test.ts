@@ -70,6 +70,12 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'response-transformer: bad json',
   ],
   'A logout ends every copy of the cookie': ['session: logout, wrong method'],
+  "The service does not get the session's cookies": [
+    'session: cookie alone',
+    'session: cookie and other key',
+    'session: kept in the database, cookie',
+    'session: after logout',
+  ],
   'Large numbers keep their digits': ['response-transformer: big numbers'],
   'A node has one cache for all names of dictionaries': ['proxy-cache: bad dictionary'],
   'A private response is not stored': ['proxy-cache: cookie', 'proxy-cache: cookie again'],

@@ -1,6 +1,8 @@
-// Records where `hide_credentials` has removed a credential, so that a validator does not require it, and a
-// limit can still count by it.
-import type { PluginRequest } from '../../api/request.ts'
+// Hides credentials from services, and records where they were, so that a validator does not require them,
+// and later plugins can still read them.
+
+import { cookiePairs } from '../../../base/http/cookie.ts'
+import type { PluginHeaders, PluginRequest } from '../../api/request.ts'
 import { spellingIn } from '../header-spelling.ts'
 import { PerRequest } from '../per-request.ts'
 
@@ -57,4 +59,11 @@ export function credentialValues(request: PluginRequest, name: string): readonly
   const values = request.headers.all(name)
   const more = withheld.get(request)?.get(name.toLowerCase())
   return more ? [...values, ...more] : values
+}
+
+/** @param isRemoved  gets each `name=value` */
+export function removeCookies(headers: PluginHeaders, isRemoved: (pair: string) => boolean): void {
+  const others = cookiePairs(headers.all('Cookie')).filter((pair) => !isRemoved(pair))
+  if (others.length > 0) headers.set('Cookie', others.join('; '))
+  else headers.remove('Cookie')
 }

@@ -1,7 +1,8 @@
 // The cookie of a session, and the cookies of pending sign-ins. Each holds a random secret, and no
 // token.
-import { cookiePairs, cookieValues } from '../../../base/http/cookie.ts'
+import { cookieValues } from '../../../base/http/cookie.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
+import { removeCookies } from '../../kit/auth/hidden-credentials.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import type { Settings } from './settings.ts'
 
@@ -28,12 +29,8 @@ export function redirect(location: string, cookies: readonly string[]): Reply {
  * Returns the secrets of the request's sessions, and removes their cookies, which the service must not get.
  */
 export function applySecrets({ headers }: PluginRequest, { session_cookie_name: name }: Settings): string[] {
-  const fields = headers.all('Cookie')
-  const values = cookieValues(fields, name).filter((value) => value.startsWith(valuePrefix))
-  if (values.length === 0) return values
-  const others = cookiePairs(fields).filter((pair) => !pair.startsWith(`${name}=${valuePrefix}`))
-  if (others.length > 0) headers.set('Cookie', others.join('; '))
-  else headers.remove('Cookie')
+  const values = cookieValues(headers.all('Cookie'), name).filter((value) => value.startsWith(valuePrefix))
+  if (values.length > 0) removeCookies(headers, (pair) => pair.startsWith(`${name}=${valuePrefix}`))
   return values.slice(0, triedMax).map((value) => value.slice(valuePrefix.length))
 }
 

@@ -3,6 +3,7 @@
 import { cookieValues } from '../../../base/http/cookie.ts'
 import type { Random } from '../../../base/random.ts'
 import type { PluginHeaders } from '../../api/request.ts'
+import { removeCookies } from '../../kit/auth/hidden-credentials.ts'
 import { keyOf, seal, type Ticket, unseal } from './ticket.ts'
 
 /** Seconds; 0 or null: no limit. */
@@ -58,11 +59,18 @@ export class SessionCookie {
       .join('')
   }
 
-  /** Returns the tickets that are genuine, including those that have timed out. */
-  read({ headers }: { readonly headers: Pick<PluginHeaders, 'all'> }): Ticket[] {
+  /**
+   * Returns the tickets that are genuine, including those that have timed out. It removes their cookies, with
+   * which a service could pose as the caller. The service's own cookie of the same name stays.
+   */
+  take(headers: PluginHeaders): Ticket[] {
     return cookieValues(headers.all('Cookie'), this.name)
       .slice(0, triedMax)
-      .flatMap((text) => unseal(text, this.#key, this.#purpose) ?? [])
+      .flatMap((text) => {
+        const ticket = unseal(text, this.#key, this.#purpose)
+        if (ticket) removeCookies(headers, (pair) => pair === `${this.name}=${text}`)
+        return ticket ?? []
+      })
   }
 
   endsAt(ticket: Ticket): number {

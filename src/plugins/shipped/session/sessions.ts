@@ -12,6 +12,7 @@ import { andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer, PluginHeaders } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { sessionClaims } from '../../kit/auth/claim-headers.ts'
+import { noteHidden } from '../../kit/auth/hidden-credentials.ts'
 import { identifyConsumer, identityValue, setIdentityHeader } from '../../kit/auth/identity.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
 import { PerRequest } from '../../kit/per-request.ts'
@@ -67,7 +68,7 @@ export class Sessions {
     if (logout.isDone) return this.#logoutResponse(request)
     for (const name of config.request_headers ?? []) request.headers.remove(headerOf(name))
     const genuine = cookiesOf(config).flatMap((cookie) =>
-      cookie.read(request).map((ticket) => ({ cookie, ticket })),
+      cookie.take(request.headers).map((ticket) => ({ cookie, ticket })),
     )
     // A cookie that has timed out can still log out, since a copy of it may have been kept in use.
     return andThen(genuine.length > 0 && isLogout(request, config), (isLogout) => {
@@ -209,6 +210,7 @@ export class Sessions {
   ): void {
     const { credential, groups, claims = {} } = existing.session.caller
     sessionClaims.set(request, claims)
+    noteHidden(request, 'cookie', existing.first.cookie.name)
     this.#existingSessions.set(request, existing)
     request.headers.remove('X-Anonymous-Consumer')
     identifyConsumer(request, consumer)

@@ -85,6 +85,15 @@ describe('session', () => {
         expect(setCookies(again)).deep.equal([])
       })
 
+      it("keeps its cookies from the service, but not the service's own", async () => {
+        await configure({ storage, remember: true })
+        const cookies = jar(await get('/', 'apikey', 'bob'))
+        expect(seen(await get('/', 'Cookie', cookies)).headers).not.have.property('cookie')
+        expect(seen(await get('/', 'Cookie', `a=1; ${cookies}; session=own`)).headers).include({
+          cookie: 'a=1; session=own',
+        })
+      })
+
       it('ends a session at logout', async () => {
         await configure({ storage, remember: true })
         const cookie = jar(await get('/', 'apikey', 'bob'))

@@ -122,7 +122,7 @@
       method: GET
       url: /
       headers:
-        cookie: a=1; session=<cookie>
+        cookie: a=1
         x-consumer-custom-id: c 1
         x-consumer-id: <id 11>
         x-consumer-username: bob
@@ -140,7 +140,6 @@
       url: /
       headers:
         apikey: ka
-        cookie: session=<cookie>
         x-consumer-custom-id: c 1
         x-consumer-id: <id 11>
         x-consumer-username: bob
@@ -252,7 +251,6 @@
       method: GET
       url: /
       headers:
-        cookie: session=<cookie>; remember=<cookie>
         x-consumer-id: <id 12>
         x-consumer-username: ann
         x-credential-identifier: <id 22>
@@ -278,11 +276,7 @@
     body:
       method: GET
       url: /
-      headers:
-        cookie: session=<cookie>; remember=<cookie>
-        x-anonymous-consumer: "true"
-        x-consumer-id: <id 13>
-        x-consumer-username: anon
+      headers: { x-anonymous-consumer: "true", x-consumer-id: <id 13>, x-consumer-username: anon }
       body: ""
 
 - name: "session: bad storage"
