@@ -93,8 +93,8 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
       names: types.map(({ name }) => name),
       shapeOf: (value) => shapes.get(value) ?? new Fault('plugin-name', value),
     },
-    checkOthers: async (given, references, _stored, row, requirePrepared) =>
-      (await checkProtocols(given, references)) ??
+    checkOthers: async (given, references, stored, row, requirePrepared) =>
+      (await checkProtocols(given, references, stored)) ??
       (await checkFiles(given)) ??
       errorOf(await compile(row, requirePrepared)),
     findUnsafe({ name, enabled, config }) {
@@ -144,13 +144,19 @@ function shapeOf(type: PluginType, common: Fields): Shape {
 
 /**
  * If `protocols` is given, it must overlap with the protocols of the plugin's route, or of one of its
- * service's routes.
+ * service's routes. An update is checked only if it changes one of these fields, since the stored `protocols`
+ * can be the default, which need not overlap.
  */
 async function checkProtocols(
-  { protocols, route, service }: JsonObject,
+  given: JsonObject,
   references: References | undefined,
+  stored: Row | undefined,
 ): Promise<RecordFaults | undefined> {
+  const { protocols, route, service } = given
   if (!references || !Array.isArray(protocols)) return undefined
+  const checkedOf = (row: JsonObject) =>
+    [row.protocols, ...[row.route, row.service].map((other) => isObject(other) && other.id)].join()
+  if (stored && checkedOf(stored) === checkedOf(given)) return undefined
   const isShared = (others: readonly string[]) => others.some((protocol) => protocols.includes(protocol))
   if (isObject(route)) {
     const routeProtocols = await references.protocolsOfRoute(route.id as string)
