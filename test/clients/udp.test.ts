@@ -1,8 +1,10 @@
 // dig, logger and busy clients reach their services through routes for udp, on a data plane.
 import { statSync } from 'node:fs'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
+import { reservationFields } from '../../src/proxy/outbound/source-ports.ts'
 import { CommandLine } from '../support/cli/command-line.ts'
 import { UdpPeer } from '../support/network/udp-peer.ts'
 import { Exposition } from '../support/node/exposition.ts'
@@ -170,7 +172,7 @@ describe('a route for udp on a data plane', () => {
       await openSessions()
       const savedBytes = () =>
         statSync(join(node.dir, 'work/udp-ports'), { throwIfNoEntry: false })?.size ?? 0
-      if (signal === 'SIGKILL') await until(() => savedBytes() > 16 * sessions)
+      if (signal === 'SIGKILL') await until(() => savedBytes() > 32 * sessions)
       node.signal(signal)
       await node.ended()
       await node.launch()
@@ -179,6 +181,41 @@ describe('a route for udp on a data plane', () => {
       node.signal('SIGQUIT')
       await node.ended()
     })
+
+  it('edits the deny list of a route that takes only UDP', async () => {
+    await write('PATCH', '/routes/r', { protocols: ['udp'] })
+    const { id } = await deny('127.0.0.8')
+    await write('PATCH', `/plugins/${id}`, { config: { deny: ['127.0.0.8', '127.0.0.9'] } })
+    const changed = await controlPlane.askGateway('PATCH', `/plugins/${id}`, { protocols: ['http'] })
+    expect(changed.text).to.include("must match the associated route's protocols")
+  })
+
+  it('reports a service without free source ports, and serves it once its timeouts are lower', async () => {
+    const node = await group.start(settings)
+    await write('PATCH', '/services/s', { read_timeout: 3_600_000 })
+    await (await openClient()).ask('x', portOf(node))
+    node.signal('SIGQUIT')
+    await node.ended()
+    // Opening a session on each of the system's ports would take too long, so the saved one is copied.
+    const path = join(node.dir, 'work/udp-ports')
+    const [time = 0, , ...reservation] = new Float64Array(new Uint8Array(await readFile(path)).buffer)
+    const all = Array.from({ length: 2 ** 16 }, (_, port) => [port * reservationFields.count, ...reservation])
+    await writeFile(path, Float64Array.from([time, ...all.flat()]))
+    await node.launch()
+
+    const client = await openClient()
+    await client.send('x', portOf(node))
+    await node.logged(/reserved all source ports/)
+    const { text } = await node.askGateway('GET', '/cluster/problems')
+    expect(text).to.match(/"name":"s".*new UDP clients were dropped/)
+    await write('PATCH', '/services/s', { read_timeout: 1000, write_timeout: 1000 })
+    await until(async () => {
+      await client.send('x', portOf(node))
+      return client.received.length > 0
+    })
+    node.signal('SIGQUIT')
+    await node.ended()
+  })
 
   it("starts without a port that is taken only with Kong's variables", async () => {
     const taken = `127.0.0.1:${portOf(dataPlane)} udp`

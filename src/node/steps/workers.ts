@@ -9,6 +9,7 @@ import { listenerSettings, listenersOf } from '../../settings/listeners.ts'
 import { dictionarySizes } from '../../settings/shared-dicts.ts'
 import { listenersOnOnePort } from '../host/ports.ts'
 import { workingDirAt } from '../host/working-dir.ts'
+import type { SourcePortFile } from '../workers/source-port-file.ts'
 import { WorkerPool } from '../workers/worker-pool.ts'
 import type { WithAgent } from './agent.ts'
 import { cacheBytesOf } from './node-setup.ts'
@@ -18,6 +19,8 @@ export interface WithWorkers extends WithAgent {
   /** Writes the rows of plugins. */
   readonly writer: RowWriter
   readonly counters: CounterQueue
+  /** Undefined without a UDP listener. */
+  readonly sourcePorts: SourcePortFile | undefined
   /** The id as ASCII text in shared memory. Workers start before this node has a name, and read it here. */
   readonly nodeId: SharedArrayBuffer
   /** Like `nodeId`. */
@@ -37,6 +40,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
   const writer = datastore.writerOf(agent)
   const nodeId = new SharedArrayBuffer(36)
   const clusterId = new SharedArrayBuffer(36)
+  const sourcePorts = node.udpListeners.length > 0 ? await openSourcePorts(node) : undefined
   const workers = new WorkerPool({
     count,
     listen: listenersOf(config, listenerSettings.proxy),
@@ -66,7 +70,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
       freshness: agent.cluster.deadline,
       logThreshold: node.logs.threshold.memory,
       proxy: setup.proxy,
-      sourcePorts: node.udpListeners.length > 0 ? await openSourcePorts(node) : undefined,
+      sourcePorts: sourcePorts?.table,
       version: node.version,
     },
     services,
@@ -78,12 +82,12 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
   memory.onPressure(
     () => memory.use.usedBytes > memory.thresholds.high && workers.responseCache.releaseMemory(),
   )
-  return { ...node, workers, writer, counters, nodeId, clusterId }
+  return { ...node, workers, writer, counters, sourcePorts, nodeId, clusterId }
 }
 
-async function openSourcePorts({ setup, services, lifecycle }: WithAgent): Promise<SharedArrayBuffer> {
+async function openSourcePorts({ setup, services, lifecycle }: WithAgent): Promise<SourcePortFile> {
   const { SourcePortFile } = await import('../workers/source-port-file.ts')
   const file = new SourcePortFile(workingDirAt(setup.config.working_dir).sourcePortFile, services)
   await file.start()
-  return lifecycle.resources.use('source ports', file).shared
+  return lifecycle.resources.use('source ports', file)
 }

@@ -1,25 +1,34 @@
 // Keeps the reserved UDP source ports (proxy/outbound/source-ports.ts) across a restart. Services keep
 // sending to the previous process's ports, and a new session on one would get another client's replies.
 //
-// The file has 64-bit floats: the time of writing, and then each reserved slot with its remaining ms.
+// The file has 64-bit floats: the time of writing, and then for each reservation its slot, remaining ms,
+// timeout and owner. The time is negated, so a file in the format of 0.10.0 counts as expired, and vice versa.
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { timerMsMax } from '../../base/clock.ts'
+import type { Row } from '../../base/json.ts'
 import { every, type Loop } from '../../base/loop.ts'
 import { ifExists } from '../../base/os/if-exists.ts'
-import { lateReplyMs, portCount } from '../../proxy/outbound/source-ports.ts'
+import {
+  createSourcePortTable,
+  lateReplyMs,
+  recentShortages,
+  reservationFields,
+  serviceKeyOf,
+} from '../../proxy/outbound/source-ports.ts'
+import type { RowProblem } from '../../reports/row-problem.ts'
 import type { SystemServices } from '../host/datastore.ts'
-
-/** A row takes memory only when a target uses it, and then at most 230 kB. */
-const rowCount = 32
 
 /** After a crash, the saved reservation of a busy session then still covers its timeout. */
 const saveIntervalMs = lateReplyMs
 
 const numberBytes = Float64Array.BYTES_PER_ELEMENT
 
+const shortageReason =
+  'new UDP clients were dropped in the last minute, because recent sessions had reserved all source ports ' +
+  'for a target; lower read_timeout and write_timeout'
+
 export class SourcePortFile {
-  /** The table that the workers share. */
-  readonly shared = new SharedArrayBuffer(rowCount * portCount * numberBytes)
+  readonly table = createSourcePortTable()
   readonly #path: string
   readonly #services: Pick<SystemServices, 'clock' | 'logger'>
   readonly #loop: Loop
@@ -44,17 +53,36 @@ export class SourcePortFile {
     return this.#save()
   }
 
+  /** Returns a problem for each service that has recently found no free port. */
+  problems(services: () => readonly Row[]): RowProblem[] {
+    const keys = recentShortages(this.table, this.#services.clock.monotonic())
+    return (keys.size > 0 ? services() : [])
+      .filter(({ id }) => keys.has(serviceKeyOf(id as string)))
+      .map(({ id, name }) => ({
+        entity: 'services',
+        id: id as string,
+        name: name as string | null,
+        field: null,
+        closes: false,
+        critical: true,
+        reason: shortageReason,
+      }))
+  }
+
   async #read(): Promise<void> {
     const bytes = await ifExists(readFile(this.#path))
     if (!bytes) return
     const { clock } = this.#services
     const saved = new Float64Array(new Uint8Array(bytes).buffer, 0, Math.floor(bytes.length / numberBytes))
-    const ageMs = Math.max(0, clock.now() - (saved[0] as number))
-    const freeAt = new Float64Array(this.shared)
-    for (let i = 1; i + 1 < saved.length; i += 2) {
-      const leftMs = (saved[i + 1] as number) - ageMs
+    const ageMs = Math.max(0, clock.now() + (saved[0] as number))
+    const { reservations } = this.table
+    for (let i = 1; i + 3 < saved.length; i += 4) {
+      const [slot = 0, savedMs = 0, timeoutMs = 0, owner = 0] = saved.subarray(i, i + 4)
+      const leftMs = savedMs - ageMs
+      const isSlot = slot % reservationFields.count === 0 && slot in reservations
       // A damaged file must not block a port for longer than any service's timeout can.
-      if (leftMs <= timerMsMax + lateReplyMs) freeAt[saved[i] as number] = clock.monotonic() + leftMs
+      if (isSlot && leftMs > 0 && leftMs <= timerMsMax + lateReplyMs)
+        reservations.set([clock.monotonic() + leftMs, timeoutMs, owner], slot)
     }
   }
 
@@ -65,11 +93,18 @@ export class SourcePortFile {
 
   async #write(): Promise<void> {
     const { clock } = this.#services
-    const [freeAt, now] = [new Float64Array(this.shared), clock.monotonic()]
-    const saved = [clock.now()]
-    for (let slot = 0; slot < freeAt.length; slot++) {
-      const leftMs = (freeAt[slot] as number) - now
-      if (leftMs > 0) saved.push(slot, leftMs)
+    const [{ reservations }, now] = [this.table, clock.monotonic()]
+    const { count, timeoutMs, owner } = reservationFields
+    const saved = [-clock.now()]
+    for (let slot = 0; slot < reservations.length; slot += count) {
+      const leftMs = (reservations[slot] as number) - now
+      if (leftMs > 0)
+        saved.push(
+          slot,
+          leftMs,
+          reservations[slot + timeoutMs] as number,
+          reservations[slot + owner] as number,
+        )
     }
     if (saved.length === 1) await rm(this.#path, { force: true })
     else {

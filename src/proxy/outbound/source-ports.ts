@@ -19,60 +19,137 @@ const triesMax = 32
 /** After a failed search, sessions fail at once for this long, so that a flood takes little CPU time. */
 const pauseMs = 100
 
-export const portCount = 2 ** 16
+const portCount = 2 ** 16
+
+/** A port can be reserved for this many targets at once. A row takes memory only once it is needed. */
+const rowCount = 32
+
+/**
+ * The numbers of one reservation: when it ends on the monotonic clock, the session timeout that this end
+ * includes, and its owner, which combines the hashes of the target and the service.
+ */
+export const reservationFields = { freeAt: 0, timeoutMs: 1, owner: 2, count: 3 } as const
+
+/** A target's hash has 32 bits, which leaves this many values for the service in a 64-bit float. */
+const serviceKeys = 2 ** 21
+
+/** `troop status` reports up to this many services without free ports, each for this long. */
+const shortagesMax = 32
+export const shortageShownMs = 60_000
+
+/** The memory that all workers of a node share. */
+export interface SourcePortTable {
+  /** Rows with one reservation for each port. Only the session that has a port's socket writes them. */
+  readonly reservations: Float64Array
+  /** Pairs of a `serviceKeyOf` and the end of its shortage, on the monotonic clock. */
+  readonly shortages: Float64Array
+}
 
 export interface SourcePort {
   readonly socket: Socket
-  /** Identifies the port together with its target, for `reserve` and `release`. */
+  /** Identifies the port's reservation, for `reserve` and `release`. */
   readonly slot: number
 }
 
-export class SourcePorts {
-  /**
-   * When each port is free again, on the monotonic clock. Only a port's current session writes it. A socket
-   * receives only from its target, so each target has a row of ports, which it shares with few others.
-   */
-  readonly #freeAt: Float64Array
-  /** By row. */
-  readonly #pausedUntil: number[]
-  readonly #clock: Clock
-  readonly #bufferBytes: number
+export interface SourcePortsOptions {
+  readonly table: SourcePortTable
+  readonly clock: Clock
+  /** See `connectUdp`. */
+  readonly bufferBytes: number
+  /** Returns the current session timeout of the service with this `serviceKeyOf`. */
+  readonly timeoutOf: (serviceKey: number) => number
+}
 
-  /**
-   * @param shared  has whole rows of 65,536 numbers, and is shared by all workers of the node
-   * @param bufferBytes  see `connectUdp`
-   */
-  constructor(shared: SharedArrayBuffer, clock: Clock, bufferBytes: number) {
-    this.#freeAt = new Float64Array(shared)
-    this.#pausedUntil = Array(this.#freeAt.length / portCount).fill(Number.NEGATIVE_INFINITY)
-    this.#bufferBytes = bufferBytes
-    this.#clock = clock
+export function createSourcePortTable(): SourcePortTable {
+  const numbers = (count: number) =>
+    new Float64Array(new SharedArrayBuffer(count * Float64Array.BYTES_PER_ELEMENT))
+  return {
+    reservations: numbers(rowCount * portCount * reservationFields.count),
+    shortages: numbers(2 * shortagesMax),
+  }
+}
+
+export function serviceKeyOf(serviceId: string): number {
+  return (xxHash(serviceId) >>> 0) % serviceKeys
+}
+
+/** Returns the keys of the services that have recently found no free port. */
+export function recentShortages({ shortages }: SourcePortTable, now: number): Set<number> {
+  return new Set(shortages.filter((_, i) => i % 2 === 0 && (shortages[i + 1] as number) > now))
+}
+
+export class SourcePorts {
+  readonly #options: SourcePortsOptions
+  readonly #reservations: Float64Array
+  /** By the hash of the target. */
+  readonly #pausedUntil = new Map<number, number>()
+
+  constructor(options: SourcePortsOptions) {
+    this.#options = options
+    this.#reservations = options.table.reservations
   }
 
   /**
-   * Returns a socket on a port that is not reserved for this target.
+   * Returns a socket on a port that is not reserved for this target. A socket receives only from its target,
+   * so reservations for other targets do not matter.
    * @throws {UpstreamFailed} if no free source port is found, and the errors of `connectUdp`
    */
-  async connect(target: Address): Promise<SourcePort> {
-    const row = (xxHash(formatAddress(target)) >>> 0) % this.#pausedUntil.length
-    for (let tries = 1; this.#clock.monotonic() >= (this.#pausedUntil[row] as number); tries++) {
-      const socket = await connectUdp(target, this.#bufferBytes)
-      const slot = row * portCount + socket.address().port
-      const now = this.#clock.monotonic()
-      if ((this.#freeAt[slot] as number) <= now) return { socket, slot }
+  async connect(target: Address, serviceId: string): Promise<SourcePort> {
+    const { clock, bufferBytes } = this.#options
+    const [targetKey, serviceKey] = [xxHash(formatAddress(target)) >>> 0, serviceKeyOf(serviceId)]
+    for (let tries = 1; clock.monotonic() >= (this.#pausedUntil.get(targetKey) ?? 0); tries++) {
+      const socket = await connectUdp(target, bufferBytes)
+      const slot = this.#findSlot(socket.address().port, targetKey)
+      if (slot !== undefined) {
+        this.#pausedUntil.delete(targetKey)
+        this.#reservations.set([0, 0, targetKey * serviceKeys + serviceKey], slot)
+        return { socket, slot }
+      }
       socket.close()
-      if (tries === triesMax) this.#pausedUntil[row] = now + pauseMs
+      if (tries >= triesMax) this.#pausedUntil.set(targetKey, clock.monotonic() + pauseMs)
     }
+    this.#recordShortage(serviceKey)
     const remedy = 'lower read_timeout and write_timeout of its service'
     throw new UpstreamFailed('exhausted', `recent UDP sessions have reserved all source ports; ${remedy}`)
   }
 
-  /** @param expiresAt  when the port's session times out */
-  reserve(slot: number, expiresAt: number): void {
-    this.#freeAt[slot] = expiresAt + lateReplyMs
+  /** Call it for each datagram of the port's session. */
+  reserve(slot: number, now: number, timeoutMs: number): void {
+    this.#reservations[slot + reservationFields.freeAt] = now + timeoutMs + lateReplyMs
+    this.#reservations[slot + reservationFields.timeoutMs] = timeoutMs
   }
 
   release(slot: number): void {
-    this.#freeAt[slot] = 0
+    this.#reservations[slot + reservationFields.freeAt] = 0
+  }
+
+  /** Returns the port's first free slot, unless the port is reserved for this target. */
+  #findSlot(port: number, targetKey: number): number | undefined {
+    const now = this.#options.clock.monotonic()
+    let free: number | undefined
+    for (let row = 0; row < rowCount; row++) {
+      const slot = (row * portCount + port) * reservationFields.count
+      const owner = this.#reservations[slot + reservationFields.owner] as number
+      if (!this.#isReserved(slot, owner % serviceKeys, now)) free ??= slot
+      else if (Math.floor(owner / serviceKeys) === targetKey) return undefined
+    }
+    return free
+  }
+
+  /** A reservation ends earlier if its service's timeout has been lowered since. */
+  #isReserved(slot: number, serviceKey: number, now: number): boolean {
+    const freeAt = this.#reservations[slot + reservationFields.freeAt] as number
+    const timeoutMs = this.#reservations[slot + reservationFields.timeoutMs] as number
+    return freeAt > now && freeAt - timeoutMs + this.#options.timeoutOf(serviceKey) > now
+  }
+
+  #recordShortage(serviceKey: number): void {
+    const { table, clock } = this.#options
+    const { shortages } = table
+    const now = clock.monotonic()
+    const known = shortages.findIndex((key, i) => i % 2 === 0 && key === serviceKey)
+    const at =
+      known >= 0 ? known : shortages.findIndex((_, i) => i % 2 === 0 && (shortages[i + 1] as number) <= now)
+    if (at >= 0) shortages.set([serviceKey, now + shortageShownMs], at)
   }
 }

@@ -24,6 +24,7 @@ export interface UdpReceiver extends FailureReceiver {
 export interface UdpAttemptContext {
   readonly clock: Clock
   readonly ports: SourcePorts
+  readonly serviceId: string
 }
 
 /** Services such as syslog never reply, so health checks count this long without an error as a success. */
@@ -71,7 +72,7 @@ export class UdpAttempt implements UpstreamAttempt {
 
   /** Keeps other sessions off the source port, even if this one ends early, and follows DNS. */
   onActivity(now: number, timeoutMs: number): void {
-    this.#context.ports.reserve(this.#portSlot, now + timeoutMs)
+    this.#context.ports.reserve(this.#portSlot, now, timeoutMs)
     this.#endpoint.rotation?.sweep(now)
   }
 
@@ -86,8 +87,9 @@ export class UdpAttempt implements UpstreamAttempt {
   async #open(): Promise<void> {
     this.address = await this.#resolve()
     if (this.#isClosed) return
-    const { clock, ports } = this.#context
-    const { socket, slot } = await ports.connect({ host: this.address, port: this.#endpoint.upstream.port })
+    const { clock, ports, serviceId } = this.#context
+    const target = { host: this.address, port: this.#endpoint.upstream.port }
+    const { socket, slot } = await ports.connect(target, serviceId)
     if (this.#isClosed) return void socket.close()
     this.#socket = socket
     this.#answerCount = this.#endpoint.rotation?.answerCount ?? 0

@@ -3,17 +3,22 @@
 
 import { Pressure } from '../../base/threads/memory-pressure.ts'
 import type { Sender, UdpPort } from '../inbound/udp-inbound.ts'
-import { SourcePorts } from '../outbound/source-ports.ts'
+import { SourcePorts, type SourcePortTable, serviceKeyOf } from '../outbound/source-ports.ts'
 import type { Termination } from './termination.ts'
-import { type SessionOwner, UdpSession, type UdpSessionDeps } from './udp-session.ts'
+import {
+  defaultTimeoutMs,
+  type SessionOwner,
+  sessionTimeoutOf,
+  UdpSession,
+  type UdpSessionDeps,
+} from './udp-session.ts'
 
 export interface UdpSessionsOptions {
   /** Each session takes a file descriptor and a source port. */
   readonly sessionsMax: number
   /** The kernel's receive buffer for each session. */
   readonly bufferBytes: number
-  /** See `SourcePorts`. */
-  readonly sourcePorts: SharedArrayBuffer
+  readonly sourcePorts: SourcePortTable
 }
 
 export class UdpSessions implements SessionOwner {
@@ -26,12 +31,19 @@ export class UdpSessions implements SessionOwner {
   readonly #active = new Set<UdpSession>()
   /** The others, oldest first. They are bounded apart, so that a denied client evicts no admitted one. */
   readonly #opening = new Set<UdpSession>()
+  /** The session timeouts by `serviceKeyOf`, at a revision of the routing tables. */
+  #timeouts = { revision: -1, byService: new Map<number, number>() }
 
   constructor(deps: UdpSessionDeps, { sessionsMax, bufferBytes, sourcePorts }: UdpSessionsOptions) {
     this.#deps = deps
     this.#activeMax = sessionsMax
     this.#openingMax = Math.ceil(sessionsMax / 4)
-    this.sourcePorts = new SourcePorts(sourcePorts, deps.clock, bufferBytes)
+    this.sourcePorts = new SourcePorts({
+      table: sourcePorts,
+      clock: deps.clock,
+      bufferBytes,
+      timeoutOf: (serviceKey) => this.#timeoutOf(serviceKey),
+    })
   }
 
   receive(datagram: Buffer, sender: Sender, port: UdpPort): void {
@@ -68,6 +80,21 @@ export class UdpSessions implements SessionOwner {
 
   stop(): void {
     for (const session of this.#byKey.values()) session.end()
+  }
+
+  /** The reservations of a deleted service last for the default timeout at most. */
+  #timeoutOf(serviceKey: number): number {
+    const { tables } = this.#deps
+    if (this.#timeouts.revision !== tables.revision) {
+      const byService = new Map<number, number>()
+      for (const service of tables.services) {
+        if (service.protocol !== 'udp' && service.protocol !== 'tcp') continue
+        const key = serviceKeyOf(service.id)
+        byService.set(key, Math.max(byService.get(key) ?? 0, sessionTimeoutOf(service)))
+      }
+      this.#timeouts = { revision: tables.revision, byService }
+    }
+    return this.#timeouts.byService.get(serviceKey) ?? defaultTimeoutMs
   }
 
   #add(session: UdpSession): UdpSession {

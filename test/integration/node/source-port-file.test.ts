@@ -15,29 +15,39 @@ describe('the file of reserved UDP source ports', () => {
   })
   afterEach(() => rm(dir, { recursive: true }))
 
-  /** Runs a node that reserves these slots. Returns the expiries of the first four at its start. */
-  async function runNode(reserved: Record<number, number> = {}): Promise<number[]> {
+  /** Runs a node that makes these reservations. Returns the first three at its start. */
+  async function runNode(reserved: readonly number[] = []): Promise<number[]> {
     const file = new SourcePortFile(join(dir, 'udp-ports'), { clock, logger: silentLogger })
     await file.start()
-    const freeAt = new Float64Array(file.shared)
-    const loaded = [...freeAt.subarray(0, 4)]
-    Object.assign(freeAt, reserved)
+    const { reservations } = file.table
+    const loaded = [...reservations.subarray(0, 9)]
+    reservations.set(reserved)
     await file.stop()
     return loaded
   }
 
+  const second = [0, 0, 0, 9000, 4000, 77, 0, 0, 0]
+
   it('keeps a reservation until it expires, and is then removed', async () => {
-    await runNode({ 2: 9000 })
+    await runNode(second)
     clock.advance(4000)
-    expect(await runNode()).to.deep.equal([0, 0, 9000, 0])
+    expect(await runNode()).to.deep.equal(second)
     clock.advance(5000)
     await runNode()
     expect(await readdir(dir)).to.deep.equal([])
   })
 
   it('keeps the intact reservations of a damaged file, and blocks no other port', async () => {
-    const numbers = Float64Array.of(0, 0, 1e200, 1, Number.NaN, 2, 9000, -7, 9000, 3, 9000)
+    const reserved = (slot: number, leftMs = 9000) => [slot, leftMs, 4000, 77]
+    const damaged = [reserved(0, 1e200), reserved(0, Number.NaN), reserved(-3), reserved(1), reserved(3e9)]
+    const numbers = Float64Array.from([0, ...damaged.flat(), ...reserved(3), ...reserved(6)])
     await writeFile(join(dir, 'udp-ports'), new Uint8Array(numbers.buffer).subarray(0, -3))
-    expect(await runNode()).to.deep.equal([0, 0, 9000, 0])
+    expect(await runNode()).to.deep.equal(second)
+  })
+
+  it('opens a file of 0.10.0, and blocks no port', async () => {
+    clock.advance(1_000_000)
+    await writeFile(join(dir, 'udp-ports'), Float64Array.of(clock.now(), 3, 9000, 6, 9000))
+    expect(await runNode()).to.deep.equal(second.map(() => 0))
   })
 })

@@ -77,7 +77,7 @@ export class RouteTables {
    */
   fork(): { readonly tables: RouteTables; readonly rows: Readonly<Record<string, readonly Row[]>> } {
     const rows = {
-      gateway_services: [...this.#services.table.all()],
+      gateway_services: [...this.services],
       gateway_vaults: [...this.vaults.all()],
       gateway_routes: [...this.routes.all()],
       gateway_plugins: [...this.plugins.all()],
@@ -89,6 +89,10 @@ export class RouteTables {
   /** Increases with every change. */
   get revision(): number {
     return this.#revision
+  }
+
+  get services(): Iterable<ServiceRow> {
+    return this.#services.table.all()
   }
 
   get routes(): RouteIndex {

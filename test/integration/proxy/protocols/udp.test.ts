@@ -9,7 +9,12 @@ import { Balancer } from '../../../../src/proxy/balancing/balancer.ts'
 import type { UpstreamState } from '../../../../src/proxy/balancing/upstream-state.ts'
 import { UdpInbound } from '../../../../src/proxy/inbound/udp-inbound.ts'
 import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
-import { lateReplyMs } from '../../../../src/proxy/outbound/source-ports.ts'
+import {
+  createSourcePortTable,
+  lateReplyMs,
+  reservationFields,
+  type SourcePortTable,
+} from '../../../../src/proxy/outbound/source-ports.ts'
 import { silentSuccessMs } from '../../../../src/proxy/outbound/udp-attempt.ts'
 import { waitingMax } from '../../../../src/proxy/pipeline/udp-session.ts'
 import { UdpSessions } from '../../../../src/proxy/pipeline/udp-sessions.ts'
@@ -36,8 +41,7 @@ describe('a route for udp', () => {
   let gateway: TestGateway
   let inbound: UdpInbound
   let port: number
-  /** When each source port is free again. */
-  let freeAt: Float64Array<SharedArrayBuffer>
+  let table: SourcePortTable
   let client: UdpPeer
   let service: UdpPeer
 
@@ -45,7 +49,7 @@ describe('a route for udp', () => {
     gateway = await new TestGateway({
       clock,
       createUdpSessions: (deps) =>
-        new UdpSessions(deps, { sessionsMax, bufferBytes: 2 ** 16, sourcePorts: freeAt.buffer }),
+        new UdpSessions(deps, { sessionsMax, bufferBytes: 2 ** 16, sourcePorts: table }),
       ...options,
     }).start()
     inbound = new UdpInbound({ handler: gateway.gateway.handleDatagram, logger: collect(gateway.lines) })
@@ -55,7 +59,7 @@ describe('a route for udp', () => {
   beforeEach(async () => {
     resources = new DisposableStack()
     clock = new ManualClock()
-    freeAt = new Float64Array(new SharedArrayBuffer(8 * 2 ** 16))
+    table = createSourcePortTable()
     client = await openClient()
     service = await echo('a')
   })
@@ -73,6 +77,13 @@ describe('a route for udp', () => {
   const statusOf = async (n: number) => ((await gateway.record(n)).session as JsonObject).status
   const sentences = () => gateway.lines.map(({ sentence }) => sentence)
   const sourcePorts = ({ senders } = service) => [...new Set(senders.map((sender) => sender.port))]
+  const freeAt = (sourcePort: number) => table.reservations[sourcePort * reservationFields.count]
+  /** Copies the reservation of the first session to all ports. */
+  function reserveAll(): void {
+    const { count } = reservationFields
+    const slot = (sourcePorts()[0] as number) * count
+    for (let to = 0; to < 2 ** 16 * count; to += count) table.reservations.copyWithin(to, slot, slot + count)
+  }
   const addPlugin = (name: string, { id }: Row, config: JsonObject = {}) =>
     gateway.add('plugins', { name, protocols: ['http'], config, route: id as string })
   const addService = (fields: Row = {}) =>
@@ -309,20 +320,20 @@ describe('a route for udp', () => {
     // The kernel picks among some 28,000 ports, so without a reservation these would repeat one.
     for (let i = 0; i < 1000; i++) await clients[i % 2]?.ask('x', port)
     expect(sourcePorts()).to.have.length(1000)
-    expect(freeAt[sourcePorts()[0] as number]).to.equal(clock.monotonic() + 1000 + lateReplyMs)
+    expect(freeAt(sourcePorts()[0] as number)).to.equal(clock.monotonic() + 1000 + lateReplyMs)
   })
 
   it('drops datagrams of new clients while all source ports are reserved, and keeps its sessions', async () => {
     await start({ sessionsMax: 1 })
-    addRoute()
+    addRoute({ read_timeout: 1000, write_timeout: 1000 })
     await client.ask('x', port)
-    freeAt.fill(clock.monotonic() + 1000)
+    reserveAll()
     const other = await openClient()
     await other.send('x', port)
     expect(await statusOf(1)).to.equal(503)
     expect(String(gateway.lines.at(-1)?.fields.error)).to.include('lower read_timeout and write_timeout')
     expect(await client.ask('y', port)).to.equal('a y')
-    clock.advance(1000)
+    clock.advance(1000 + lateReplyMs)
     expect(await other.ask('z', port)).to.equal('a z')
   })
 
@@ -400,7 +411,10 @@ describe('a route for udp', () => {
     await client.send('x', port)
     expect([await statusOf(1), count('retries'), count('udpDropped')]).to.deep.equal([502, 0, 1])
     expect((await gateway.record(1)).tries).to.have.length(1)
-    expect([freeAt.some(Boolean), client.received]).to.deep.equal([false, []])
+    expect([
+      table.reservations.some((at, i) => at > 0 && i % reservationFields.count === 0),
+      client.received,
+    ]).to.deep.equal([false, []])
     expect(gateway.lines.at(-1)?.fields.upstream).to.match(/^udp:\/\/127/)
   })
 
