@@ -19,7 +19,9 @@ export async function relay(
 ): Promise<void> {
   const sockets = [client, upstream]
   const timer = whenIdle(sockets, idleMs, deps.clock, () => {
-    for (const socket of sockets) socket.destroy()
+    // Bytes that a stalled peer has not read are lost, so the transfer must not look complete.
+    const isTruncated = sockets.some((socket) => socket.writableLength + socket.readableLength > 0)
+    for (const socket of sockets) isTruncated ? resetSocket(socket) : socket.destroy()
   })
   await Promise.all([forward(client, upstream, deps), forward(upstream, client, deps)])
   timer.cancel()
@@ -30,8 +32,7 @@ async function forward(from: Socket, to: Socket, deps: PipeDeps): Promise<void> 
   pipeSocket(from, to, deps)
   await waitForClose(from)
   if (from.readableEnded) to.destroySoon()
-  else if (from.errored) resetSocket(to)
-  else to.destroy()
+  else resetSocket(to)
 }
 
 /** Unlike `once` of node:events, it does not reject on an error. */

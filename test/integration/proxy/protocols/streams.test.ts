@@ -227,6 +227,21 @@ describe('a stream route', () => {
       expect(await ends).to.deep.equal(['ECONNRESET', 'ECONNRESET'])
     })
 
+    it('resets a connection that times out with bytes that the client has not read', async () => {
+      addRoute({ port: await serve(greet), read_timeout: 400, write_timeout: 400 })
+      const [client, service] = await openPair()
+      client.pause()
+      service.on('error', () => {}).write(Buffer.alloc(32 * 2 ** 20))
+      await until(() => {
+        clock.advance(10)
+        return service.destroyed
+      })
+      // A read can report a reset that follows data as a graceful close, but a write fails in either case.
+      expect(await new Promise((resolve) => client.on('error', () => {}).write('x', resolve))).to.be.an(
+        'error',
+      )
+    })
+
     it('closes connections without a route, or whose service is disabled, missing or down', async () => {
       expect([await say('x'), await statusOf(1)]).to.deep.equal(['', 500])
       addRoute({ port: await serve(), enabled: false })
@@ -255,7 +270,7 @@ describe('a stream route', () => {
       expect(await received(client)).to.equal('bye')
     })
 
-    it('makes a drain wait for open connections, and closes them at a stop', async () => {
+    it('makes a drain wait for open connections, and resets them at a stop', async () => {
       addRoute({ port: await serve(greet) })
       const [client, service] = await openPair()
       const [inbound] = inbounds as [StreamInbound]
@@ -268,7 +283,8 @@ describe('a stream route', () => {
       expect(isDrained).to.equal(false)
       void inbound.stop()
       clock.advance(1000)
-      expect(await Promise.all([drained, endOf(client)])).to.include('ECONNRESET')
+      expect(await Promise.all([endOf(client), endOf(service)])).to.deep.equal(['ECONNRESET', 'ECONNRESET'])
+      await drained
     })
   })
 
