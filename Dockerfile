@@ -58,7 +58,6 @@ COPY --from=build /out/troop /opt/troop
 ENV KONG_PREFIX=/var/lib/troop \
     TROOP_KONG_ENV=true \
     TROOP_WORKERS_WITHOUT_CPU_LIMIT=4 \
-    TROOP_STOP_ON_SIGTERM=quit \
     TROOP_PROXY_DRAIN_DELAY=2s
 LABEL org.opencontainers.image.title=Troop org.opencontainers.image.version=0.11.0
 # Kubernetes needs a number to see that the user is not root.

@@ -14,8 +14,8 @@ export class Start extends TroopCommand {
   static override summary = 'Start a node and wait until it is serving traffic'
   static override description =
     'In the background, the node logs to logs/troop.log in the working directory. In the foreground, ' +
-    'it logs to stdout and handles signals: SIGTERM and SIGINT stop it, SIGQUIT drains it and lets ' +
-    'open requests finish, and SIGHUP reloads it.'
+    'it logs to stdout and handles signals: SIGTERM and SIGQUIT drain it and let open requests ' +
+    'finish, SIGINT stops it, and SIGHUP reloads it.'
   static override flags = {
     config: configFlag,
     foreground: Flags.boolean({

@@ -49,7 +49,7 @@ export async function startNode(options: NodeOptions, features: FeatureList): Pr
   const { workers, listeners, version } = node
   node.laterParts.reloader = new Reloader(node)
   lifecycle.begin({
-    shutDown: (how) => shutDown(node, how, node.closeServices),
+    shutDown: (how, defaultTimeoutMs) => shutDown(node, how, defaultTimeoutMs, node.closeServices),
     abortRequests: () => void workers.stop(),
   })
   node.services.logger.scope('node').info('started', { version, listeners: listeners.bound })

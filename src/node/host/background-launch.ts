@@ -57,7 +57,7 @@ export async function launch(options: LaunchOptions): Promise<void> {
     env,
     stdio: ['ignore', output.fd, output.fd, 'ipc'],
   })
-  const interrupt = () => child.kill('SIGTERM')
+  const interrupt = () => child.kill('SIGINT')
   signal.addEventListener('abort', interrupt)
   if (signal.aborted) interrupt()
   const serving = new Promise<void>((resolve, reject) => {
@@ -81,7 +81,7 @@ export async function launch(options: LaunchOptions): Promise<void> {
   } catch (error) {
     if (child.exitCode === null && child.signalCode === null) {
       const exited = once(child, 'exit')
-      child.kill('SIGTERM')
+      child.kill('SIGINT')
       await withTimeout(systemClock, exitLimitMs, exited, () => new Error('it does not end')).catch(() =>
         child.kill('SIGKILL'),
       )
@@ -95,7 +95,7 @@ export async function launch(options: LaunchOptions): Promise<void> {
   }
 }
 
-/** Time for the child to exit after SIGTERM. Stopping an embedded server takes the longest. */
+/** Time for the child to exit after SIGINT. Stopping an embedded server takes the longest. */
 const exitLimitMs = 60_000
 
 /** Sends a message to the launching process, if there is one. */

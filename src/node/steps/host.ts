@@ -13,6 +13,7 @@ import type { Config } from '../../settings/config.ts'
 import { generateToken } from '../control/token.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { limitWatch, startMemoryBudget } from '../host/memory-watch.ts'
+import { quitTimeoutMs } from '../host/node-client.ts'
 import { NodeFiles } from '../host/node-files.ts'
 import { NodeLogs } from '../host/node-logs.ts'
 import { freeUdpListeners, requiredListeners, requireFreePorts } from '../host/ports.ts'
@@ -123,7 +124,10 @@ function createListeners(report: NodeOptions['report']): Listeners {
 function installSignalHandlers({ options, lifecycle, laterParts, logs, pluginCounters }: Host): () => void {
   const logger = logs.logger.scope('node')
   return handleSignals({
-    terminate: () => lifecycle.stop((laterParts.reloader ?? options).config.stop_on_sigterm),
+    terminate() {
+      const { config } = laterParts.reloader ?? options
+      lifecycle.stop(config.stop_on_sigterm, config['proxy.drain_delay'] + quitTimeoutMs)
+    },
     stop: () => lifecycle.stop('stop'),
     quit: () => lifecycle.stop('quit'),
     reload: () => {

@@ -7,7 +7,7 @@ import { StartInterrupted } from '../host/errors.ts'
 
 /** The ways to stop a node that is serving. */
 export interface ShutdownActions {
-  shutDown(how: 'stop' | 'quit'): Promise<void>
+  shutDown(how: 'stop' | 'quit', defaultTimeoutMs: number): Promise<void>
   /** Aborts the requests that a `quit` waits for. */
   abortRequests(): void
 }
@@ -71,7 +71,8 @@ export class NodeLifecycle {
     this.#state = { name: 'serving', shutdown }
   }
 
-  stop(how: 'stop' | 'quit'): void {
+  /** @param defaultTimeoutMs  applies if `stop_timeout` is not set. 0 means no limit. */
+  stop(how: 'stop' | 'quit', defaultTimeoutMs = 0): void {
     const state = this.#state
     if (state.name === 'starting') {
       // The rejection comes first, so that it wins against the error of an aborted step.
@@ -79,7 +80,7 @@ export class NodeLifecycle {
       this.#interrupt.abort()
     } else if (state.name === 'serving') {
       this.#state = { ...state, name: 'stopping' }
-      state.shutdown.shutDown(how).then(this.#stopped.resolve, this.#stopped.reject)
+      state.shutdown.shutDown(how, defaultTimeoutMs).then(this.#stopped.resolve, this.#stopped.reject)
     } else {
       this.drainDelay.end()
       if (how === 'stop') state.shutdown.abortRequests()

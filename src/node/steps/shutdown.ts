@@ -12,12 +12,14 @@ const exitLimitMs = 4500
 export async function shutDown(
   node: WithWorkers,
   how: 'stop' | 'quit',
+  defaultTimeoutMs: number,
   closeServices: () => void,
 ): Promise<void> {
   const { lifecycle, workers } = node
   const logger = node.services.logger.scope('node')
-  logger.info('stopping', { how })
-  enforceTimeout(node, closeServices)
+  const timeoutMs = node.setup.config.stop_timeout ?? defaultTimeoutMs
+  logger.info('stopping', { how, ...(timeoutMs > 0 && { timeoutMs }) })
+  if (timeoutMs > 0) enforceTimeout(node, timeoutMs, closeServices)
   if (how === 'quit') await lifecycle.drainDelay.wait(node.setup.config['proxy.drain_delay'], workers, logger)
   // Announced before requests finish, so that other nodes do not report a failure when this one exits.
   const { registration } = node.agent.cluster
@@ -32,9 +34,11 @@ export async function shutDown(
   await lifecycle.resources.release()
 }
 
-function enforceTimeout({ setup, lifecycle, services }: WithWorkers, closeServices: () => void): void {
-  const timeoutMs = setup.config.stop_timeout
-  if (timeoutMs === 0) return
+function enforceTimeout(
+  { lifecycle, services }: WithWorkers,
+  timeoutMs: number,
+  closeServices: () => void,
+): void {
   const logger = services.logger.scope('node')
   services.clock.after(timeoutMs, () => {
     logger.warn('stop_timeout has passed: aborting open connections', { timeoutMs })

@@ -116,16 +116,16 @@ export const nodeSettings = {
   },
   stop_on_sigterm: {
     type: 'text',
-    default: 'stop',
+    default: 'quit',
     choices: ['stop', 'quit'],
     reload: true,
     help:
-      'How the node handles SIGTERM. `stop` terminates open requests after one second, and `quit` ' +
-      '[drains the node](operating.md#stop-without-losing-requests) and lets them finish.',
+      'How the node handles SIGTERM. `quit` [drains the node](operating.md#stop-without-losing-requests) and ' +
+      'lets open requests finish, and `stop` terminates them after one second.',
   },
   stop_timeout: {
     type: 'duration',
-    default: '0ms',
+    defaultText: 'after SIGTERM, one minute more than `proxy.drain_delay`; otherwise no limit',
     minimum: '0ms',
     reload: true,
     help:

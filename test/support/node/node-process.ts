@@ -111,6 +111,8 @@ export class NodeProcess {
       admin_api_listen: anyPort,
       // Version 0.1.0 does not know this setting. All later ones would compete for its default port.
       ...(version !== '0.1.0' && { admin_listen: anyPort }),
+      // Tests use SIGTERM to end a node, whatever is open. The oldest releases do not know this setting.
+      ...(how.checkout === undefined && { stop_on_sigterm: 'stop' }),
       // Its peers keep connecting to this port after the node has exited.
       cluster_listen: await freeAddress(),
       cluster_listen_rpc: anyPort,

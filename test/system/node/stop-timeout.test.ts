@@ -121,6 +121,18 @@ describe('a node with a stop timeout @slow', () => {
     })
   }
 
+  it('drains after SIGTERM by default, for a minute beyond the delay', async () => {
+    const node = await planes.group.start({ stop_on_sigterm: null, proxy: { drain_delay: '1ms' } })
+    const socket = await connections.openWebSocket(node)
+    node.signal('SIGTERM')
+    await node.logged(/stopping/)
+    expect(node.output).to.match(/stopping.*quit.*60001/)
+    await untilRowIsLeaving()
+    expect(socket.readyState).to.equal(WebSocket.OPEN)
+    socket.close()
+    await expectLeft(node)
+  })
+
   it('leaves as a data plane whose control plane was away when the drain began', async () => {
     const node = await kinds['a data plane']({ stop_timeout: '0ms' })
     const socket = await connections.openWebSocket(node)
