@@ -40,6 +40,15 @@ export function mapStrings(value: Json, change: (text: string) => string): Json 
   return Array.isArray(value) ? value.map((element) => mapStrings(element, change)) : value
 }
 
+/** Returns the total length of the strings in `value`, at any depth, without the names of members. */
+export function textLengthOf(value: Json | undefined): number {
+  if (typeof value === 'string') return value.length
+  let length = 0
+  if (typeof value === 'object' && value !== null)
+    for (const part of Object.values(value)) length += textLengthOf(part)
+  return length
+}
+
 /** Returns the strings of `value`, at any depth. */
 export function stringsIn(value: Json | undefined): string[] {
   if (typeof value === 'string') return [value]

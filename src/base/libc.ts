@@ -8,6 +8,7 @@ export const loadLibc = once(() => {
     const libc = (createRequire(import.meta.url)('koffi') as typeof import('koffi')).load('libc.so.6')
     return {
       trim: libc.func('int malloc_trim(size_t pad)'),
+      setAllocatorOption: libc.func('int mallopt(int option, int value)'),
       advise: libc.func('int madvise(uintptr_t address, size_t length, int advice)'),
       // Called with a length of 0, only to get the address of a buffer.
       memset: libc.func('uintptr_t memset(void *bytes, int value, size_t length)'),

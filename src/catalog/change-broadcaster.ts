@@ -53,6 +53,8 @@ export type ChangeMessage =
   | { readonly kind: 'filter'; readonly filter: SharedFilter | undefined }
   /** Lists what workers may read from the local copy. After a snapshot that is nothing. */
   | { readonly kind: 'copy'; readonly readable: ReadableCopy | undefined }
+  /** Makes a worker collect its garbage, which includes all that it has built from replaced rows. */
+  | { readonly kind: 'collect' }
 
 export interface ChangeListener {
   /** Called in the tick of the change. */
@@ -182,6 +184,12 @@ export class ChangeBroadcaster {
       if (state === 'synced') listener.receive(this.#streamed.has(listener) ? remainder : message)
       else if (state !== 'waiting' && message.kind === 'changes') state.patches.push(...message.patches)
     }
+  }
+
+  /** Resolves once all serving workers have applied the changes so far, and collected their garbage. */
+  async collect(): Promise<void> {
+    this.send({ kind: 'collect' })
+    await Promise.all(this.#syncedThreads().map((listener) => listener.build?.()))
   }
 
   #syncedThreads(): ChangeListener[] {

@@ -1,7 +1,7 @@
 // Lets rows share equal values: most rows of a table have the same protocols, tags or configuration as
 // others.
 import QuickLRU from 'quick-lru'
-import type { Json } from '../base/json.ts'
+import { type Json, textLengthOf } from '../base/json.ts'
 
 /**
  * Bounds each LRU cache of shared values. Frequent values stay in it, since every row that has one renews it.
@@ -19,7 +19,7 @@ export class SharedValues {
   /** Returns an equal value, which another row may have. */
   share(value: Json): Json {
     if (typeof value === 'string') return findOrAdd(this.#strings, value, value)
-    if (typeof value !== 'object' || value === null) return value
+    if (typeof value !== 'object' || value === null || textLengthOf(value) > lengthMax) return value
     return findOrAdd(this.#values, JSON.stringify(value), value)
   }
 }

@@ -46,6 +46,8 @@ export interface WorkerCatalogOptions {
   readonly counters?: Float64Array | undefined
   /** Bounds the requests that wait for lookups. Default 10,000. */
   readonly waitersMax?: number
+  /** Collects this thread's garbage. */
+  readonly collect?: () => void
   /** See `DirectReadsDeps`. The simulation has its own. */
   readonly defer?: DirectReadsDeps['defer']
 }
@@ -75,6 +77,7 @@ export class WorkerCatalog implements Catalog {
   readonly #attempts = new Map<number, LoadAttempt<CachedValue, Query>>()
   readonly #ready = Promise.withResolvers<void>()
   readonly #clock: Clock
+  readonly #collect: WorkerCatalogOptions['collect']
   /** Kept to pass the old row to `Projection.patch` as the object that the projection has. */
   #tables = new ProjectedTables()
   #loading: PendingLoad
@@ -94,6 +97,7 @@ export class WorkerCatalog implements Catalog {
   constructor(options: WorkerCatalogOptions) {
     const { end, projections, clock, maxBytes, counters, waitersMax = 10_000 } = options
     this.#clock = clock
+    this.#collect = options.collect
     this.ready = this.#ready.promise
     this.ready.catch(() => undefined)
     this.#projections = new Map(Object.entries(projections))
@@ -249,6 +253,9 @@ export class WorkerCatalog implements Catalog {
         break
       case 'copy':
         this.#direct.readable = message.readable
+        break
+      case 'collect':
+        this.#collect?.()
         break
       case 'reader':
         this.#direct.connect(message.port)

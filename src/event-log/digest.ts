@@ -1,9 +1,12 @@
 // The hash chain of the log, as computed by `event_digest` in migrations/core/0001_log.ts.
-import { hash } from 'node:crypto'
+import { createHash, hash } from 'node:crypto'
 import type { Position, Stamp } from '../base/stamp.ts'
 import type { LogEvent } from './event.ts'
 
 const positionBytes = 8
+
+/** A longer body is hashed without a buffer, which would stay in memory until a garbage collection. */
+const bufferedLengthMax = 64 * 1024
 
 /**
  * Returns SHA-256(previous ‖ position as 8 bytes, big-endian ‖ body in UTF-8).
@@ -12,9 +15,11 @@ const positionBytes = 8
  * @returns 64 lower-case hex digits
  */
 export function eventDigest(previous: string, position: Position, body: string): string {
-  const digested = Buffer.allocUnsafe(previous.length / 2 + positionBytes + Buffer.byteLength(body))
+  const bufferedBytes = body.length > bufferedLengthMax ? 0 : Buffer.byteLength(body)
+  const digested = Buffer.allocUnsafe(previous.length / 2 + positionBytes + bufferedBytes)
   const positionOffset = digested.write(previous, 'hex')
   digested.writeBigInt64BE(BigInt(position), positionOffset)
+  if (bufferedBytes === 0) return createHash('sha256').update(digested).update(body).digest('hex')
   digested.write(body, positionOffset + positionBytes)
   return hash('sha256', digested)
 }

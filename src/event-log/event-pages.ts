@@ -137,7 +137,11 @@ function hasBody(row: Row): row is Row & LogEvent {
   return row.body !== null
 }
 
-export function toLoggedChange(event: LogEvent, keyring: Keyring): LoggedChange {
+export function toLoggedChange(
+  event: LogEvent,
+  keyring: Keyring,
+  change = parseChange(event, keyring),
+): LoggedChange {
   const { position, first, digest } = event
-  return { ...parseChange(event, keyring), position, first, digest }
+  return { ...change, position, first, digest }
 }

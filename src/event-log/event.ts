@@ -52,8 +52,9 @@ export function parseChange({ body }: LogEvent, keyring: Keyring): RowChange {
 
 /** Reads `at`, which Postgres prints first, without parsing a long body. */
 export function committedAt({ body }: LogEvent): number | undefined {
-  const at = /^\{"at": (\d+)/.exec(body)?.[1]
-  return at === undefined ? undefined : Number(at)
+  // V8 keeps the input of the last regular expression, and with it a large body.
+  const start = '{"at": '
+  return body.startsWith(start) ? Number.parseInt(body.slice(start.length, body.indexOf(',')), 10) : undefined
 }
 
 /** Returns true if the event requires a full reload. The text search avoids parsing all other bodies. */
@@ -73,6 +74,11 @@ export function isActivation({ operation, new: image }: RowChange): boolean {
 /** Returns the table of a `check` event. Nodes before 0.9.0 ignore such events. */
 export function checkedTableOf({ operation, new: image }: RowChange): string | undefined {
   return operation === 'check' ? String(image?.table) : undefined
+}
+
+/** Returns the total length of the bodies. */
+export function lengthOf(events: readonly LogEvent[]): number {
+  return events.reduce((sum, { body }) => sum + body.length, 0)
 }
 
 export function transactionsOf<Event extends Pick<LogEvent, 'first'>>(

@@ -138,16 +138,16 @@ export class PostgresEventLog implements EventLog, PrunableLog, CheckableLog {
   }
 
   /**
-   * Returns the events from `position` on, with one more than a page to see whether the log continues. Bodies
-   * beyond the page's bytes are not transferred. The last row counts as not ending its transaction, since the
-   * next row is unknown.
+   * Returns the events from `position` on, with one more than a page to see whether the log continues. The
+   * body at `position` and those beyond the page's bytes are not transferred. The last row counts as not
+   * ending its transaction, since the next row is unknown.
    */
   async #slice(position: Position): Promise<Row[]> {
     const { pageEvents, pageBytes } = this.#limits
     const rowsMax = pageEvents + 2
     const query = sql<Row>`
       select position, first, encode(digest, 'hex') as digest, ends, bytes <= ${pageBytes} as within,
-        case when bytes <= ${pageBytes} then body else '' end as body
+        case when position > ${position} and bytes <= ${pageBytes} then body else '' end as body
       from (
         select position, first, digest, body,
           coalesce(lead(first) over log <> first, row_number() over log < ${rowsMax}) as ends,

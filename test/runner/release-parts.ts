@@ -368,12 +368,14 @@ const parts: Readonly<Record<string, Part>> = {
       'src/proxy/{access-log,compression,http,http2,inbound,outbound,pipeline}',
       'src/base/{logs,parsing}',
       'src/plugins/kit/logging',
+      'src/event-log',
       'test/support/plugins/records.proto',
       'test/system/memory/{peak-sampler.ts,texts.proto}',
     ],
     needs: ['prometheus'],
     files: [
       'system/memory/{container,gates,parsers,promotion,validators,mixed-load,scrapes,large-responses,control-plane,ai-translation,udp}',
+      'system/memory/large-changes',
     ],
   },
   // Plans, undos, exports and searches with 100,000 and with one million consumers, under a memory limit.

@@ -206,8 +206,9 @@ export class Oracle {
     catalog.apply = (events) => {
       const state = this.#world.datastore.state(events.at(-1)?.digest ?? '')
       const newer = state ? this.#heldNewer(node, record, state) : []
-      apply(events)
+      const changes = apply(events)
       for (const held of newer) this.#checkNotOlder(node, held, state as State)
+      return changes
     }
     const resume = cluster.registration.resume.bind(cluster.registration)
     cluster.registration.resume = (resources, saved) => {

@@ -57,6 +57,17 @@ export function collectNow(): void {
   collect({ type: 'minor' })
 }
 
+/** Returns a function that runs `collectNow` if the heap has grown by `bytes` since it last did. */
+export function collectWhenGrown(bytes: number): () => void {
+  const usedBytes = () => getHeapStatistics().used_heap_size
+  let collectedBytes = usedBytes()
+  return () => {
+    if (usedBytes() - collectedBytes < bytes) return
+    collectNow()
+    collectedBytes = usedBytes()
+  }
+}
+
 /**
  * Like `collectNow`, but also compacts the heap, shrinks its young generation, and drops Node's copies of
  * compiled code. It takes twice as long.

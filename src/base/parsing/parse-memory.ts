@@ -78,6 +78,13 @@ export function checkMemory(memory: ParseMemory, bytes: number): void {
   reserveBytes(memory, bytes)?.[Symbol.dispose]()
 }
 
+/** Returns the same budget for allocations that stay in memory. See `Memory.reserve`. */
+export function lasting(memory: ParseMemory): ParseMemory {
+  return (
+    memory && { reservableBytes: memory.reservableBytes, reserve: (bytes) => memory.reserve(bytes, true) }
+  )
+}
+
 export function isLimited(memory: ParseMemory): memory is NonNullable<ParseMemory> {
   return memory !== undefined && memory.reservableBytes < Number.POSITIVE_INFINITY
 }

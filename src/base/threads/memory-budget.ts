@@ -57,8 +57,10 @@ export interface Memory {
   /**
    * Reserves memory for one synchronous step, such as parsing a body. All threads count the bytes as used
    * until they are released. Returns undefined if they do not fit, even after a garbage collection.
+   * @param isLasting  true if the result stays in memory, as a compiled schema does. On a busy node, it must
+   *   leave room for the next configuration change.
    */
-  reserve(bytes: number): Reservation | undefined
+  reserve(bytes: number, isLasting?: boolean): Reservation | undefined
   /** Measures, and frees this thread's garbage and spare pages as far as `bytes` need it. */
   freeUp(bytes: number): void
   /** Lets the budget suspend reads from a socket that carries traffic, until it closes. */
@@ -266,12 +268,15 @@ export class MemoryBudget implements Memory {
     return this.#ensureCapacity(bytes)
   }
 
-  reserve(bytes: number): Reservation | undefined {
+  reserve(bytes: number, isLasting = false): Reservation | undefined {
     if (!this.#isLimited) return emptyReservation
     if (bytes > this.reservableBytes) return undefined
     const { ledger } = this
     const inflowBytes = Math.min(inflowBytesMax, this.use.transfers * inflowBytesPerTransfer)
-    this.freeUp(bytes + inflowBytes)
+    const { severe, ceiling } = this.thresholds
+    const keepsRoom = isLasting && this.use.transfers >= totalOpenMin
+    this.freeUp(bytes + (keepsRoom ? ceiling - severe : inflowBytes))
+    if (keepsRoom && this.usedBytes + bytes > severe) return undefined
     // Adding before checking keeps two threads from reserving the same memory.
     ledger.addReserved(bytes)
     const release = () => {
@@ -281,6 +286,21 @@ export class MemoryBudget implements Memory {
     if (this.#ensureCapacity(inflowBytes)) return { release }
     release()
     return undefined
+  }
+
+  /** True if a step that allocates `bytes` would overfill the budget. */
+  isShortOf(bytes: number): boolean {
+    return this.#isLimited && this.measure().usedBytes + bytes > this.thresholds.high
+  }
+
+  /**
+   * Collects this thread's garbage if memory is short of `bytes`. Unlike `freeUp`, it does so however recent
+   * the last collection is, so it suits only rare steps that cannot be rejected.
+   */
+  collectFor(bytes: number): void {
+    if (!this.isShortOf(bytes)) return
+    this.#options.collect?.()
+    this.measure()
   }
 
   track(socket: Socket): void {

@@ -298,6 +298,11 @@ export class LocalCopy implements CatalogCopy {
     if (this.#content) void this.#startOver(source)
   }
 
+  /** See `CopyContent.committed`. */
+  get committed(): Promise<void> | undefined {
+    return this.#content?.committed
+  }
+
   apply(changes: readonly RowChange[], stamp: Stamp): void {
     this.#previous?.apply(changes, stamp)
     this.#rebuild?.apply(changes)

@@ -24,6 +24,9 @@ import { CopyReplaced, CopyUnusable } from './errors.ts'
 /** Has one key for each lookup. */
 type FileRow = readonly [checksum: number, id: string, image: string, ...keys: string[]]
 
+/** The fields of a row with a longer image are not joined for its checksum, since that copies the image. */
+const joinedLengthMax = 64 * 1024
+
 const idColumn = 1
 const firstKeyColumn = 3
 
@@ -394,7 +397,8 @@ function uriOf(path: string): string {
  * sets it aside. It would otherwise find no row by its key.
  */
 function checksumOf(fields: readonly unknown[], keyId = ''): number {
-  return crc32(keyId + fields.join('\n'))
+  if (String(fields[1]).length < joinedLengthMax) return crc32(keyId + fields.join('\n'))
+  return fields.reduce<number>((sum, field, i) => crc32(String(field), crc32(i ? '\n' : keyId, sum)), 0)
 }
 
 function tableOf({ name, lookups }: CopiedEntity): string {

@@ -1,6 +1,6 @@
 // Keeps the last applied transactions, byte for byte, to send them to other nodes.
 import type { Position } from '../../base/stamp.ts'
-import type { LogEvent } from '../../event-log/event.ts'
+import { type LogEvent, lengthOf } from '../../event-log/event.ts'
 
 /** Nodes that are further behind read the datastore. */
 const transactionsMax = 1024
@@ -21,7 +21,7 @@ export class RecentTransactions {
   add(events: readonly LogEvent[]): void {
     const [first, last] = [events[0], events.at(-1)]
     if (!first || !last) return
-    const bytes = events.reduce((sum, { body }) => sum + body.length, 0)
+    const bytes = lengthOf(events)
     if (bytes > transactionBytesMax || !this.#byEnd.has(first.position - 1)) this.clear()
     if (bytes > transactionBytesMax) return
     this.#byEnd.set(last.position, { events, bytes })

@@ -1,8 +1,8 @@
 // Finds stored configurations that do not compile, such as an OpenAPI document that was written with SQL.
 // Compiling can take seconds, so it runs in the background, for one configuration at a time.
-import { hash } from 'node:crypto'
 import { systemClock } from '../../base/clock.ts'
-import type { JsonObject } from '../../base/json.ts'
+import { type JsonObject, textLengthOf } from '../../base/json.ts'
+import { jsonDigest } from '../../base/json-digest.ts'
 import { needsScan, type ParseMemory, ParseRejected } from '../../base/parsing/parse-memory.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { completeConfig } from '../../proxy/pipeline/stored-config.ts'
@@ -27,10 +27,9 @@ export class CompileErrors {
   find(plugin: ShippedPlugin, stored: JsonObject, onFound: () => void): string | undefined {
     const compile = plugin.schema?.compile
     if (!compile) return undefined
-    const text = plugin.name + JSON.stringify(stored)
-    const digest = hash('sha256', text, 'base64')
+    const digest = jsonDigest([plugin.name, stored])
     if (this.#reasons.has(digest)) return this.#reasons.get(digest)
-    const memory = needsScan(this.#memory, text) ? this.#memory : undefined
+    const memory = needsScan(this.#memory, { length: textLengthOf(stored) }) ? this.#memory : undefined
     this.#reasons.set(digest, undefined)
     this.#queue = this.#queue
       // This timer lets a stopped node exit, however long the queue is.

@@ -3,7 +3,7 @@
 import type { LogView, LogWatcher } from '../../admin/server/log-view.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import type { Stamp } from '../../base/stamp.ts'
-import type { LogEvent } from '../../event-log/event.ts'
+import type { LogEvent, RowChange } from '../../event-log/event.ts'
 import {
   type EventPages,
   type LogPage,
@@ -41,13 +41,18 @@ export class EventFeed implements LogView {
     return { end: () => this.#watchers.delete(watcher) }
   }
 
-  /** Passes on an applied transaction. */
-  apply(events: readonly LogEvent[]): void {
+  /**
+   * Passes on an applied transaction.
+   * @param parsed  the change of each event, if the caller has them
+   */
+  apply(events: readonly LogEvent[], parsed?: readonly RowChange[]): void {
     const { position, digest } = events.at(-1) as LogEvent
     this.#applied = { position, digest }
     if (this.#watchers.size === 0) return
     const changes =
-      events.length > eventsMax ? undefined : events.map((event) => toLoggedChange(event, this.#keyring))
+      events.length > eventsMax
+        ? undefined
+        : events.map((event, i) => toLoggedChange(event, this.#keyring, parsed?.[i]))
     for (const watcher of this.#watchers) {
       if (changes) watcher.apply(changes)
       else watcher.onGap()

@@ -82,7 +82,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     settle: () => upstreams.settle(),
     saveLoss: (loss) => lostChanges.save(loss),
     bringsConfiguration: () => hasOwnConfiguration(config),
-    checkMemory: node.memory.check,
+    memory: node.memory,
     services,
   })
   laterParts.cluster = agent.cluster

@@ -144,6 +144,11 @@ export class PluginActivityTracker {
     }
   }
 
+  /** Releases the last request, which refers to the configurations of its plugins. */
+  forgetRequest(): void {
+    this.#identity = undefined
+  }
+
   #run<T>(plugin: string, phase: Phase, subject: Subject, run: () => T): T {
     this.#enter(plugin, phase, subject)
     try {

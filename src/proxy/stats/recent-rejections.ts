@@ -3,7 +3,7 @@
 // Invariant: failures (status 500 and above) and rejections (below 500) have separate capacities, so no
 // number of 404s can evict a 502.
 import type { RequestRecord } from '../../reports/request-record.ts'
-import { type EndedRequest, recordOf, verifiedConsumerOf } from './ended-request.ts'
+import { type EndedRequest, recordOf, verifiedConsumerOf, withoutRows } from './ended-request.ts'
 
 export interface RecentCapacity {
   readonly failures: number
@@ -65,7 +65,8 @@ export class RecentRejections {
   }
   #last = new LastRejections(arrivalOf)
 
-  record(request: EndedRequest): void {
+  record(ended: EndedRequest): void {
+    const request = withoutRows(ended)
     const { outcome: status, routeRow: route, plugin, denial } = request
     const category = categoryOf(status)
     if (isRejection(status)) this.#last.add(request, verifiedConsumerOf(request), denial?.consumer)

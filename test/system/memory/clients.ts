@@ -1,5 +1,6 @@
 // Opens requests to a node, in the same shape for each version of HTTP.
 import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { Agent, type IncomingHttpHeaders, request } from 'node:http'
 import { type ClientHttp2Session, type ClientHttp2Stream, connect as connectHttp2 } from 'node:http2'
 import type { Socket } from 'node:net'
@@ -86,6 +87,18 @@ export class Clients implements Disposable {
       'error',
       () => {},
     )
+  }
+
+  /** Opens TLS WebSockets until the node rejects an entire batch, and returns the open ones. */
+  async fillWithWebSockets(path: string): Promise<WebSocket[]> {
+    const sockets: WebSocket[] = []
+    for (let before = -1; sockets.length > before; ) {
+      before = sockets.length
+      const batch = Array.from({ length: 25 }, () => this.openWebSocket(path, true))
+      await Promise.allSettled(batch.map((socket) => once(socket, 'open')))
+      sockets.push(...batch.filter(({ readyState }) => readyState === WebSocket.OPEN))
+    }
+    return sockets
   }
 
   closeConnections(): void {

@@ -69,12 +69,7 @@ export class FullNode {
   async fill(): Promise<void> {
     await this.node.process.revive()
     const clients = this.#releases.use(new Clients(this.node.process, {}))
-    for (let before = -1; this.openSockets > before; ) {
-      before = this.openSockets
-      const batch = Array.from({ length: 25 }, () => clients.openWebSocket('/load/', true))
-      await Promise.allSettled(batch.map((socket) => once(socket, 'open')))
-      this.#sockets.push(...batch)
-    }
+    this.#sockets.push(...(await clients.fillWithWebSockets('/load/')))
   }
 
   /** Resolves once the oldest open WebSocket has echoed a message. */

@@ -107,6 +107,15 @@ export class LimitedNode {
     })
     // The embedded Postgres runs under another account than root.
     await chmod(process.dir, 0o755)
+    return LimitedNode.launch(process, group, releases)
+  }
+
+  /** @param process  a node that is prepared to run in `group` */
+  static async launch(
+    process: NodeProcess,
+    group: MemoryGroup,
+    releases: AsyncDisposableStack,
+  ): Promise<LimitedNode> {
     await process.launch()
     const sampler = new Worker(join(import.meta.dirname, 'peak-sampler.ts'), { workerData: group.dir })
     return new LimitedNode(process, group, releases.use(sampler))

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { expect } from 'chai'
 import { eventDigest, extendsChain } from '../../../src/event-log/digest.ts'
 import type { LogEvent } from '../../../src/event-log/event.ts'
@@ -9,6 +10,12 @@ describe('the digest of an event', () => {
     expect(eventDigest('', 0, '{}')).to.equal(
       '9bf2cdb8cad05b1300c3c1eb12770a9a52f8b78a40da41030a83040ad08fb797',
     )
+  })
+
+  it('hashes a long body like a short one', () => {
+    const body = `"’${'a'.repeat(100_000)}"`
+    const digested = Buffer.concat([Buffer.from('ab0000000000000007', 'hex'), Buffer.from(body)])
+    expect(eventDigest('ab', 7, body)).to.equal(hash('sha256', digested))
   })
 
   describe('extendsChain', () => {

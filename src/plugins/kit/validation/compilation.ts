@@ -1,7 +1,7 @@
 // Turns the outcome of compiling a document into the error or warning of a write.
 import { type Json, tryParseJson } from '../../../base/json.ts'
 import { jsonCost } from '../../../base/parsing/json-cost.ts'
-import { checkMemory, type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { checkMemory, lasting, type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import type { CompileResult } from '../../../model/entities/plugins.ts'
 import { UnsupportedSchema } from './schema/errors.ts'
 import type { Unchecked } from './schema/schema-compiler.ts'
@@ -43,7 +43,7 @@ function describeList(title: string, items: readonly string[], listedMax: number
  * @throws {ParseRejected}
  */
 export function checkMemoryToCompile(memory: ParseMemory): void {
-  checkMemory(memory, compilerHeadroomBytes)
+  checkMemory(lasting(memory), compilerHeadroomBytes)
 }
 
 /** An error that concerns a document as a whole. */
@@ -65,7 +65,7 @@ export function parseJsonDocument(source: string, memory: ParseMemory): Json {
   const text = source.replace(/^\ufeff/, '')
   if (Buffer.byteLength(text) > jsonBytesMax)
     throw unusableDocument('the JSON is larger than 2 MiB; minify it, or remove descriptions and responses')
-  using _reservation = reserveToParse(memory, text, jsonCost)
+  using _reservation = reserveToParse(lasting(memory), text, jsonCost)
   const value = tryParseJson(text)
   if (value === undefined) throw unusableDocument(`invalid JSON${describeSyntaxError(text)}`)
   return value

@@ -1,7 +1,7 @@
 // Lets all configurations with the same document share one prepared form of it, for as long as one of them
 // is in use.
-import { hash } from 'node:crypto'
 import type { Json } from '../../../base/json.ts'
+import { jsonDigest } from '../../../base/json-digest.ts'
 import { UnsupportedSchema } from './schema/errors.ts'
 
 interface Slot<T> {
@@ -30,7 +30,7 @@ export class SharedResults<T> {
   }
 
   #addOwner(owner: object, inputs: Json): Slot<T> {
-    const digest = hash('sha256', JSON.stringify(inputs), 'base64')
+    const digest = jsonDigest(inputs)
     const known = this.#byDigest.get(digest)?.deref()
     const slot = known ?? {}
     if (!known) {

@@ -3,6 +3,7 @@
 // which shares no table with the first. Snippets can then neither reach those functions nor replace a
 // function that plugins call.
 import type { Clock } from '../../../base/clock.ts'
+import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import { systemRandom } from '../../../base/random.ts'
 import { toBytes, toText } from '../strings.ts'
 import type { Thread } from './c-api.ts'
@@ -102,8 +103,13 @@ export class Realm<Context> {
    * @param chunk   the name in error messages
    * @throws {LuaSyntaxError}
    */
-  compile(source: string, chunk: string, globals: Readonly<Record<string, HostValue>> = {}): LuaRef {
-    return this.#compile(source, chunk, globals, this.#metatable)
+  compile(
+    source: string,
+    chunk: string,
+    globals: Readonly<Record<string, HostValue>> = {},
+    memory?: ParseMemory,
+  ): LuaRef {
+    return this.#compile(source, chunk, globals, this.#metatable, memory)
   }
 
   /**
@@ -117,10 +123,17 @@ export class Realm<Context> {
     return plugins
   }
 
-  #compile(source: string, chunk: string, globals: HostValue, metatable: LuaRef): LuaRef {
+  #compile(
+    source: string,
+    chunk: string,
+    globals: HostValue,
+    metatable: LuaRef,
+    memory?: ParseMemory,
+  ): LuaRef {
     const { instance, stack } = this.#machine
+    const translated = translate(source, chunk, memory)
     return this.#machine.keep((L) => {
-      this.#machine.load(L, translate(source, chunk), `@${chunk}`)
+      this.#machine.load(L, translated, `@${chunk}`)
       stack.pushAll(L, [globals, metatable])
       instance.api.lua_setmetatable(L, -2)
       instance.api.lua_setupvalue(L, -2, 1)

@@ -1,6 +1,6 @@
 // The declaration of pre-function and post-function. It does not load the Lua runtime until a configuration
 // needs it.
-import type { JsonObject } from '../../../base/json.ts'
+import { type JsonObject, stringsIn } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { harmlessOnlyIfUnset } from '../../../model/edition-defaults.ts'
 import { Fault } from '../../../model/fault.ts'
@@ -91,7 +91,9 @@ export function snippetPlugin(name: string, priority: number, purpose: string): 
  * Equal configurations share their compiled code, unless the code uses `kong.plugin`, which exposes the id of
  * its plugin row.
  */
-const usesPluginRow = memoize((config: JsonObject) => /kong\.plugin\b/.test(JSON.stringify(config)))
+const usesPluginRow = memoize((config: JsonObject) =>
+  stringsIn(config).some((source) => /kong\.plugin\b/.test(source)),
+)
 
 function warn(source: string): string | undefined {
   return loadSourceCheck().warnOfLua(source)

@@ -1,5 +1,6 @@
 // Compiles and runs the snippets of pre-function and post-function.
 import { memoize } from '../../../base/memoize.ts'
+import { lasting } from '../../../base/parsing/parse-memory.ts'
 import type { NodeHost } from '../../api/node-host.ts'
 import { andThen } from '../../api/plugin.ts'
 import { noteSecrets } from '../../api/request-secrets.ts'
@@ -39,7 +40,7 @@ export function snippetPhases(host: NodeHost, name: string): SnippetPhases {
     call(runtime, phase, config, context) {
       const byPhase = compiled(runtime)(config)
       byPhase[phase] ??= config[phase as SnippetPhase].map((source, index) =>
-        runtime.snippets().compile(source ?? '', `${name}.${phase}[${index + 1}]`),
+        runtime.snippets().compile(source ?? '', `${name}.${phase}[${index + 1}]`, {}, lasting(host.memory)),
       )
       return runFrom(0, byPhase[phase], context)
     },

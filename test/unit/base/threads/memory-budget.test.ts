@@ -92,6 +92,18 @@ describe('the memory budget', () => {
     expect(collectionsFor(30), 'a size that did fit, before more garbage came').to.equal(1)
   })
 
+  it('keeps room for the next change on a busy node, when a result would stay in memory', () => {
+    const fits = (sizeMb: number, isLasting: boolean) => {
+      const reservation = memory.reserve(sizeMb * mb, isLasting)
+      reservation?.release()
+      return reservation !== undefined
+    }
+    memory.enter('moderate')
+    expect([fits(20, true), fits(30, true), fits(30, false)]).to.deep.equal([true, false, true])
+    memory.enter('moderate', 0)
+    expect(fits(30, true)).to.equal(true)
+  })
+
   it('measures again before traffic can have used up the free memory', () => {
     memory.next.usedBytes = 220 * mb
     memory.check()
