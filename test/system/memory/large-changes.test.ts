@@ -24,8 +24,11 @@ interface Kind {
 }
 
 const limitBytes = 256 * 2 ** 20
+/** On a busy machine, the garbage collections of one change take seconds. */
+const cluster = { ...patientCluster, ack_timeout: '30s' }
 const id = '00000000-0000-4000-8000-000000000001'
-const largeLength = Number(process.env.TEST_LARGE ?? 1_900_000)
+/** The manual promises that a full node in 256 MB takes entities of up to 2 MB. */
+const largeLength = 1_900_000
 
 /** One character beyond Latin-1 doubles the size of a string in memory. */
 const filler = (length = largeLength) => `’${systemRandom.hex(length / 2)}`
@@ -148,16 +151,16 @@ for (const role of ['node', 'data plane'])
       const planes = releases.adopt(await Planes.make(), (made) => made.remove())
       const limited = { ...program, through: group.through }
       writer = await (role === 'node'
-        ? planes.group.start({}, program)
-        : planes.startControlPlane({}, program))
+        ? planes.group.start({ cluster }, program)
+        : planes.startControlPlane({ cluster }, program))
       const timeouts = { read_timeout: 3_600_000, write_timeout: 3_600_000 }
       for (const [name, url] of Object.entries({ load: services.url, api: planes.group.upstream.url })) {
         await writer.askGateway('POST', '/services', { name, url, ...timeouts })
         await writer.askGateway('POST', `/services/${name}/routes`, { name, paths: [`/${name}/`] })
       }
       const process = await (role === 'node'
-        ? NodeProcess.prepare(planes.group.database, { cluster: patientCluster }, limited)
-        : planes.prepareDataPlane([writer], {}, limited))
+        ? NodeProcess.prepare(planes.group.database, { cluster }, limited)
+        : planes.prepareDataPlane([writer], { cluster }, limited))
       releases.defer(() => process.remove())
       node = await LimitedNode.launch(process, group, releases)
     })

@@ -122,11 +122,14 @@ describe('a node with a stop timeout @slow', () => {
   }
 
   it('drains after SIGTERM by default, for a minute beyond the delay', async () => {
-    const node = await planes.group.start({ stop_on_sigterm: null, proxy: { drain_delay: '1ms' } })
+    const node = await planes.group.start({
+      stop_on_sigterm: undefined as never,
+      proxy: { drain_delay: '1ms' },
+    })
     const socket = await connections.openWebSocket(node)
     node.signal('SIGTERM')
     await node.logged(/stopping/)
-    expect(node.output).to.match(/stopping.*quit.*60001/)
+    expect(node.output).to.match(/"how":"quit","timeoutMs":60001/)
     await untilRowIsLeaving()
     expect(socket.readyState).to.equal(WebSocket.OPEN)
     socket.close()
