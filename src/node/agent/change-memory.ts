@@ -38,12 +38,12 @@ export class ChangeMemory {
     this.#deps = deps
   }
 
-  /** The most events that a transaction may have to be read. A full reload reads its rows in batches instead. */
+  /** A transaction with more events is not read. A full reload reads its rows in batches instead. */
   get eventsMax(): number {
     return Math.max(eventsMin, Math.floor(this.#deps.memory.spareBytes / bytesPerEvent))
   }
 
-  /** Call it between reading and applying the events. Reading has left buffers of several times their size. */
+  /** Call it between reading and applying the events. Reading leaves buffers of several times their size. */
   async makeRoom(events: readonly LogEvent[]): Promise<void> {
     const bytes = costOf(events)
     if (bytes === 0 || !this.#deps.memory.isShortOf(bytes)) return

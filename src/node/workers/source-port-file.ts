@@ -2,7 +2,8 @@
 // sending to the previous process's ports, and a new session on one would get another client's replies.
 //
 // The file has 64-bit floats: the time of writing, and then for each reservation its slot, remaining ms,
-// timeout and owner. The time is negated, so a file in the format of 0.10.0 counts as expired, and vice versa.
+// timeout and owner. The time is negated, so that this format and that of 0.10.0 each read the other as
+// expired.
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { timerMsMax } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
