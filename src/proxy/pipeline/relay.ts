@@ -19,9 +19,8 @@ export async function relay(
 ): Promise<void> {
   const sockets = [client, upstream]
   const timer = whenIdle(sockets, idleMs, deps.clock, () => {
-    // Bytes that a stalled peer has not read are lost, so the transfer must not look complete.
-    const isTruncated = sockets.some((socket) => socket.writableLength + socket.readableLength > 0)
-    for (const socket of sockets) isTruncated ? resetSocket(socket) : socket.destroy()
+    // A stalled transfer must not look complete.
+    for (const socket of sockets) resetSocket(socket)
   })
   await Promise.all([forward(client, upstream, deps), forward(upstream, client, deps)])
   timer.cancel()

@@ -160,6 +160,15 @@ export const reported: readonly (readonly [Sample, finding: string, ...phrases: 
   [plugin('ai-response-transformer'), 'own settings', 'its usual path', 'A Lua `body_filter`'],
   [plugin('ai-response-transformer'), 'does not see', 'both before and after'],
   [plugin('grpc-web'), 'base64', 'bytes in JSON'],
+  [
+    plugin('http-log', { http_endpoint: 'https://logs.test' }),
+    "receiver's certificate",
+    "receivers' certificates",
+  ],
+  [plugin('azure-functions', { https_verify: false, https: true }), 'https_verify', '`verify_ldap_host`'],
+  [plugin('aws-lambda', { unhandled_status: null }), 'gives 502', '**aws-lambda** never returns'],
+  [plugin('grpc-gateway'), 'need the cors plugin', '**grpc-gateway** leaves'],
+  [plugin('session'), "does not get the session's cookies", '**session** removes'],
   [plugin('grpc-gateway'), 'path values', '**grpc-gateway** uses'],
   [plugin('standard-webhooks'), 'future', '**standard-webhooks** rejects'],
   [plugin('acme'), 'ordered immediately', '**acme** orders', '**acme** keeps'],
@@ -194,13 +203,7 @@ export const reported: readonly (readonly [Sample, finding: string, ...phrases: 
     'no valid value',
     'continue unprotected',
   ],
-  [
-    plugin('opentelemetry'),
-    'sampled',
-    '**opentelemetry** sends spans',
-    '**opentelemetry** creates',
-    "receiver's certificate",
-  ],
+  [plugin('opentelemetry'), 'sampled', '**opentelemetry** sends spans', '**opentelemetry** creates'],
   [plugin('zipkin'), 'span lasts', 'In **zipkin**'],
   [plugin('prometheus'), '10,000', '10,000 series'],
   [
@@ -247,6 +250,7 @@ export const unsampled: Readonly<Record<string, readonly string[]>> = {
     'In hybrid mode',
     'No data plane can be added',
     '`proxy_protocol`',
+    'SIGTERM lets',
     'A data plane that has stopped',
   ],
   'it concerns clients of the Admin API': [
@@ -275,7 +279,8 @@ export const unsampled: Readonly<Record<string, readonly string[]>> = {
   'it matters only if the server compares the two names': ['does not change [the SNI'],
   'it changes a default, and stored rows have their value': ['`hide_credentials` defaults to'],
   'Kong already rejects or misroutes these requests': ['differ only in `protocols`'],
-  'it depends on DNS': ['The SRV records for a service', 'expired DNS answer'],
+  'it applies to every logging plugin': ['Log records have `REDACTED`', 'During a backlog'],
+  'it depends on DNS': ['The SRV records for a service', 'expired DNS answer', 'at most 30 seconds'],
   'it depends on an unusual request or response': [
     'An exception in a JavaScript plugin',
     'that the matched route lacks',
@@ -294,5 +299,6 @@ export const unsampled: Readonly<Record<string, readonly string[]>> = {
     'multiple `X-Forwarded-For` lines',
     'A control character',
     'opens a WebSocket',
+    'ends with a reset',
   ],
 }
