@@ -40,11 +40,14 @@ function hasOtherSpelling(query: string | undefined, names: readonly string[], t
   if (!query || !/\.|%2e/i.test(query)) return false
   const isOther = (value: Json) => typeof value === 'string' && value !== token && /\.|%2e/i.test(value)
   // Rack 2 also splits a query at semicolons.
-  return Object.entries(parseQuery(query.replaceAll(';', '&'))).some(
-    ([spelling, values]) =>
-      [values].flat().some(isOther) &&
-      names.some((name) => foldParameter(decodeLoosely(spelling)).startsWith(foldParameter(name))),
-  )
+  const readings = [query, query.replaceAll(';', '&')]
+  return readings
+    .flatMap((reading) => Object.entries(parseQuery(reading)))
+    .some(
+      ([spelling, values]) =>
+        [values].flat().some(isOther) &&
+        names.some((name) => foldParameter(decodeLoosely(spelling)).startsWith(foldParameter(name))),
+    )
 }
 
 /**
