@@ -142,7 +142,7 @@ function delimiterOf(boundary: string, lineEnd: string): RegExp {
   return new RegExp(`${lineEnd}--${literal}(?:--|(?=[ \\t]*${lineEnd}))`, 'g')
 }
 
-function boundaryOf(contentType: string): string | undefined {
+export function boundaryOf(contentType: string): string | undefined {
   const [, quoted, plain] = /;\s*boundary=(?:"([^"]+)"|([^;\s"]+))/i.exec(contentType) ?? []
   return quoted ?? plain
 }

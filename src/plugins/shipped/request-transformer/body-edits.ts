@@ -8,7 +8,7 @@ import { deny } from '../../kit/denial.ts'
 import { type Edits, hidesValues, isEmpty } from '../../kit/editing/edits.ts'
 import { resemblesJsonObject } from '../../kit/editing/json-members.ts'
 import { isJsonSequence } from '../../kit/editing/json-type.ts'
-import { Multipart } from '../../kit/editing/multipart.ts'
+import { boundaryOf, Multipart } from '../../kit/editing/multipart.ts'
 import { type BodyReader, bodyReader, type NamedValues, readerFor } from '../../kit/editing/named-values.ts'
 import { editAllSpellings } from './other-spellings.ts'
 
@@ -78,7 +78,7 @@ async function editOrReject(request: PluginRequest, edits: Edits): Promise<undef
   const isReadable = (charset: string) =>
     asciiCharset.test(charset) || (doubleByteCharset.test(charset) && (format !== json || isAscii(body)))
   if (!charsetsOf(type).every(isReadable)) throw reject(415, 'has an unsupported charset')
-  if (format !== json && hasTooManyFields(body, format === form ? '&' : delimiterOf(type)))
+  if (format !== json && hasTooManyFields(body, format === form ? '&' : `\n--${boundaryOf(type) ?? ''}`))
     throw reject(413, `has over ${fieldsMax} fields`)
   const read = readerFor(request, format, type)
   read(body, (values) => {
@@ -134,10 +134,6 @@ function hasTooManyFields(body: Buffer, separator: string): boolean {
   for (let at = body.indexOf(separator); at >= 0 && fields <= fieldsMax; at = body.indexOf(separator, at + 1))
     fields++
   return fields > fieldsMax
-}
-
-function delimiterOf(type: string): string {
-  return `\n--${/boundary="?([^";,\s\\]*)/i.exec(type)?.[1] ?? ''}`
 }
 
 function charsetsOf(type: string): string[] {

@@ -7,10 +7,6 @@ import { JsonMembers } from '../../kit/editing/json-members.ts'
 import type { NamedValues } from '../../kit/editing/named-values.ts'
 import { foldKey, foldParameter } from '../../kit/folded-name.ts'
 
-/** PHP and Rack skip any amount of this before a name, and read any number of brackets as one. */
-const padding = /^(?:[\s+[\]\0]|%(?:20|5b|5d|0[09a-d]))+/i
-const brackets = /(?:[[\]\0]|%(?:5b|5d|00))+/gi
-
 export function editAllSpellings(values: NamedValues, edits: Edits): void {
   const { inJson, inForm, isListed } = spellingsOf(edits)
   const find = values instanceof JsonMembers ? inJson : inForm
@@ -43,12 +39,37 @@ const spellingsOf = memoize(({ remove, rename, replace, add, append }: Edits) =>
     isListed: (spelling: string) => listed.has(spelling),
     inJson: (spelling: string) => (spelling.length > lengthMax ? undefined : byCase.get(foldKey(spelling))),
     inForm(spelling: string): string | undefined {
-      // A name with an invalid escape arrives undecoded, but PHP decodes the rest of it. Only the start of a
-      // name is compared, and a character takes at most three escapes.
-      const plain = spelling.replace(padding, '').replace(brackets, '[')
-      const start = plain.slice(0, (plain.includes('%') ? 9 : 1) * (lengthMax + 8))
-      const folded = foldParameter(decodeLoosely(start))
+      // A name with an invalid escape arrives undecoded, but PHP decodes the rest of it.
+      const folded = foldParameter(decodeLoosely(startOf(spelling, lengthMax + 8)))
       return names[prefixes.findIndex((prefix) => folded.startsWith(prefix))]
     },
   }
 })
+
+/**
+ * Returns the first `length` characters of a name, or more if they may be escaped. PHP and Rack skip any
+ * spaces and brackets before a name, and read any number of brackets as one.
+ */
+function startOf(spelling: string, length: number): string {
+  // A character takes at most three escapes.
+  const lengthMax = spelling.includes('%') ? 9 * length : length
+  let start = ''
+  for (let at = skip(padding, spelling, 0); at < spelling.length && start.length < lengthMax; ) {
+    const piece = spelling.slice(at, at + lengthMax + 2)
+    const end = piece.search(/[[\]\0]|%(?:5b|5d|00)/i)
+    if (end < 0) return start + piece
+    start += `${piece.slice(0, end)}[`
+    at = skip(brackets, spelling, at + end)
+  }
+  return start
+}
+
+/** The counts bound the memory of one match. */
+const padding = /(?:[\s+[\]\0]|%(?:20|5b|5d|0[09a-d])){1,1000}/iy
+const brackets = /(?:[[\]\0]|%(?:5b|5d|00)){1,1000}/iy
+
+function skip(pattern: RegExp, text: string, from: number): number {
+  let at = from
+  for (pattern.lastIndex = at; pattern.test(text); ) at = pattern.lastIndex
+  return at
+}

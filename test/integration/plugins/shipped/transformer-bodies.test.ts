@@ -145,6 +145,8 @@ describe('request-transformer with a rule that hides a field', () => {
 
   it('finds a name behind any padding, and keeps a longer name', async () => {
     expect(await post(form, `${'%20'.repeat(5000)}admin=1&admin+name=2`)).equal('admin+name=2')
+    await plugin.configure({ remove: { body: ['user[role]'] } })
+    expect(await post(form, `user${'%5B['.repeat(5000)}role]=1&user[name]=2`)).equal('user[name]=2')
   })
 
   it('rejects a form with more fields than servers accept', async () => {
