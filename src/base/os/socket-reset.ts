@@ -14,6 +14,12 @@ export function resetSocket(socket: Socket): void {
   else (socket instanceof TLSSocket ? parentOf(socket) : socket).resetAndDestroy()
 }
 
+/** Ends a transfer now. If all of its data has been written, the kernel can still deliver it. */
+export function cutOff(socket: Socket): void {
+  if (socket.writableFinished) socket.destroy()
+  else resetSocket(socket)
+}
+
 /**
  * For a transfer whose end is marked only by the close of its connection. Until the socket has ended in
  * order, any close is a reset, also by a timeout, a shutdown or a crash. Without glibc, this has no effect.

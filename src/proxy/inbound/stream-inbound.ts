@@ -9,7 +9,7 @@ import { type Address, formatAddress } from '../../base/net/address.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import { parentOf } from '../../base/node-internals/tls-socket.ts'
 import { bindOptions, listen } from '../../base/os/port.ts'
-import { resetSocket } from '../../base/os/socket-reset.ts'
+import { cutOff } from '../../base/os/socket-reset.ts'
 import { WriteBatch } from '../../base/write-batch.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
 import { plainAddress } from '../http/client-address.ts'
@@ -142,7 +142,7 @@ export class StreamInbound implements Inbound {
   async stop(): Promise<void> {
     const { clock, graceMs = 1000 } = this.#options
     const graceTimer = clock.after(graceMs, () => {
-      for (const socket of this.#sockets) resetSocket(socket)
+      for (const socket of this.#sockets) cutOff(socket)
     })
     await this.drain()
     graceTimer.cancel()

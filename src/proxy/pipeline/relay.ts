@@ -1,7 +1,7 @@
 // Copies bytes unchanged between two connections, in both directions.
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
-import { resetSocket } from '../../base/os/socket-reset.ts'
+import { cutOff, resetSocket } from '../../base/os/socket-reset.ts'
 import { type PipeDeps, pipeSocket } from '../outbound/socket-pipe.ts'
 
 /** The byte counters are polled this often per idle timeout, so the timeout fires up to a quarter late. */
@@ -20,7 +20,7 @@ export async function relay(
   const sockets = [client, upstream]
   const timer = whenIdle(sockets, idleMs, deps.clock, () => {
     // A stalled transfer must not look complete.
-    for (const socket of sockets) resetSocket(socket)
+    for (const socket of sockets) cutOff(socket)
   })
   await Promise.all([forward(client, upstream, deps), forward(upstream, client, deps)])
   timer.cancel()

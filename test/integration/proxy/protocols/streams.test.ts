@@ -242,6 +242,19 @@ describe('a stream route', () => {
       )
     })
 
+    it('delivers a complete response that the client has not read when the connection times out', async () => {
+      addRoute({ port: await serve(greet), read_timeout: 400, write_timeout: 400 })
+      const [client, service] = await openPair()
+      client.pause()
+      service.on('error', () => {}).end('x'.repeat(200_000))
+      await nextEvent(service, 'finish')
+      await until(() => {
+        clock.advance(10)
+        return service.destroyed
+      })
+      expect(await received(client.resume())).to.have.lengthOf(200_000)
+    })
+
     it('closes connections without a route, or whose service is disabled, missing or down', async () => {
       expect([await say('x'), await statusOf(1)]).to.deep.equal(['', 500])
       addRoute({ port: await serve(), enabled: false })
