@@ -106,6 +106,7 @@ describe('access checks with only their required fields', () => {
     for (const headers of [
       { authorization: 'Bearer either-key' },
       { authorization: signed, date },
+      { authorization: signed, apikey: 'either-key' },
       { authorization: `Basic ${btoa('either:word')}`, apikey: 'either-key' },
     ]) {
       await cluster.two.call('/either', { headers })

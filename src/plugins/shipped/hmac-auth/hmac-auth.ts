@@ -6,6 +6,7 @@ import { tableOf } from '../../../model/stored.ts'
 import { andThen } from '../../api/plugin.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../kit/auth/authenticator.ts'
+import { findCredential } from '../../kit/auth/authorization.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { checkBody } from './body-digest.ts'
 import { hmacauthCredentials } from './hmacauth-credentials.ts'
@@ -76,9 +77,10 @@ export const hmacAuth = defineShippedPlugin({
     const signatures = new SignatureVerifier(host.clock, tableOf(hmacauthCredentials), true)
     return {
       access(request, config, tools) {
-        return authenticator.authenticate(request, config, tools, () =>
-          andThen(signatures.find(request, rulesOf(config), tools), (found) => found ?? unauthorized),
-        )
+        const rules = rulesOf(config)
+        const find = () => andThen(signatures.find(request, rules, tools), (found) => found ?? unauthorized)
+        const hide = () => findCredential(request, rules.isHidden, () => false)
+        return authenticator.authenticate(request, config, tools, find, hide)
       },
     }
   },

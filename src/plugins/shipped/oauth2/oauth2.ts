@@ -157,7 +157,11 @@ function authenticate(authenticator: Authenticator, access: Access): undefined |
 function continueSession(access: Access): undefined | Promise<undefined> {
   const { request, config } = access
   // A body is not buffered only to look for a token.
-  const presented = takeTokenFromHead(request, config.auth_header_name ?? 'authorization')
+  const presented = takeTokenFromHead(
+    request,
+    config.auth_header_name ?? 'authorization',
+    config.hide_credentials && !request.verifiedJwt,
+  )
   const client = andThen(findToken(presented, access), (found) =>
     found instanceof Denial ? found : acceptToken(found, access),
   )
