@@ -12,7 +12,8 @@ import { LuaSyntaxError } from '../runtime/errors.ts'
 import { checkSyntax, type LuaRuntime } from '../runtime/runtime.ts'
 import { type LuaRef, typeOf } from '../runtime/values.ts'
 
-const phases = ['rewrite', 'access', 'header_filter', 'body_filter', 'log'] as const
+const latePhases = ['header_filter', 'body_filter', 'log'] as const
+const phases = ['rewrite', 'access', ...latePhases] as const
 type SnippetPhase = (typeof phases)[number]
 
 export type SnippetConfig = Readonly<Record<SnippetPhase, readonly (string | null)[]>>
@@ -33,17 +34,24 @@ export function snippetPhases(host: NodeHost, name: string): SnippetPhases {
   const compiled = memoize((_runtime: LuaRuntime<PdkContext>) =>
     memoize((_config: SnippetConfig): Partial<Record<RequestPhase, LuaRef[]>> => ({})),
   )
+  const snippetsOf = (runtime: LuaRuntime<PdkContext>, config: SnippetConfig, phase: SnippetPhase) => {
+    const byPhase = compiled(runtime)(config)
+    byPhase[phase] ??= config[phase].map((source, index) =>
+      runtime.snippets().compile(source ?? '', `${name}.${phase}[${index + 1}]`, {}, lasting(host.memory)),
+    )
+    return byPhase[phase]
+  }
   const running = luaPhases<SnippetConfig>(host, {
     name,
     phases,
     has: (phase, config) => config[phase as SnippetPhase].length > 0,
-    call(runtime, phase, config, context) {
-      const byPhase = compiled(runtime)(config)
-      byPhase[phase] ??= config[phase as SnippetPhase].map((source, index) =>
-        runtime.snippets().compile(source ?? '', `${name}.${phase}[${index + 1}]`, {}, lasting(host.memory)),
-      )
-      return runFrom(0, byPhase[phase], context)
+    // A snippet that does not fit into memory must reject the request before the service acts on it.
+    admit({ runtime }, config) {
+      for (const phase of latePhases) snippetsOf(runtime, config, phase)
+      return undefined
     },
+    call: (runtime, phase, config, context) =>
+      runFrom(0, snippetsOf(runtime, config, phase as SnippetPhase), context),
   })
   return { ...running, stop: openBackground(threadOf(host), host, name) }
 }
