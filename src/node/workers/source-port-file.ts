@@ -2,8 +2,7 @@
 // sending to the previous process's ports, and a new session on one would get another client's replies.
 //
 // The file has 64-bit floats: the time of writing, and then for each reservation its slot, remaining ms,
-// timeout and owner. The time is negated, so that this format and that of 0.10.0 each read the other as
-// expired.
+// timeout and owner. The time is negated, which tells this format from that of 0.10.0.
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { timerMsMax } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
@@ -75,10 +74,14 @@ export class SourcePortFile {
     if (!bytes) return
     const { clock } = this.#services
     const saved = new Float64Array(new Uint8Array(bytes).buffer, 0, Math.floor(bytes.length / numberBytes))
-    const ageMs = Math.max(0, clock.now() + (saved[0] as number))
+    const [time = 0] = saved
+    const ageMs = Math.max(0, clock.now() - Math.abs(time))
     const { reservations } = this.table
-    for (let i = 1; i + 3 < saved.length; i += 4) {
-      const [slot = 0, savedMs = 0, timeoutMs = 0, owner = 0] = saved.subarray(i, i + 4)
+    // 0.10.0 saved only ports and times. Owner 0 reserves such a port for all targets.
+    const [length, scale] = time > 0 ? [2, reservationFields.count] : [4, 1]
+    for (let i = 1; i + length <= saved.length; i += length) {
+      const [savedSlot = 0, savedMs = 0, timeoutMs = 0, owner = 0] = saved.subarray(i, i + length)
+      const slot = savedSlot * scale
       const leftMs = savedMs - ageMs
       const isSlot = slot % reservationFields.count === 0 && slot in reservations
       // A damaged file must not block a port for longer than any service's timeout can.

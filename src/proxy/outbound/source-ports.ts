@@ -26,7 +26,7 @@ const rowCount = 32
 
 /**
  * The numbers of one reservation: when it ends on the monotonic clock, the session timeout that this end
- * includes, and its owner, which combines the hashes of the target and the service.
+ * includes, and its owner, which combines the hashes of the target and the service. 0 is any target.
  */
 export const reservationFields = { freeAt: 0, timeoutMs: 1, owner: 2, count: 3 } as const
 
@@ -131,7 +131,7 @@ export class SourcePorts {
       const slot = (row * portCount + port) * reservationFields.count
       const owner = this.#reservations[slot + reservationFields.owner] as number
       if (!this.#isReserved(slot, owner % serviceKeys, now)) free ??= slot
-      else if (Math.floor(owner / serviceKeys) === targetKey) return undefined
+      else if (owner === 0 || Math.floor(owner / serviceKeys) === targetKey) return undefined
     }
     return free
   }
