@@ -17,15 +17,19 @@ export interface ConfiguredPlugin {
 }
 
 /** These patterns match names from `normalizeName`. `key` is no ending, because of `Idempotency-Key`. */
-const secretWords = /^x?(?:key|auth|pwd|sig|code|codeverifier)$/
+const secretWords =
+  /^x?(?:key|auth|authentication|pwd|sig|(?:device)?code|codeverifier|samlresponse|amznoidcdata)$/
 const secretEndings =
-  /(?:token|tokenhint|jwt|secret|passw(?:or)?d|authorization|assertion|signature|sess(?:ion)?id|(?:api|app|auth|access|secret|private|provision|subscription|functions)key)$/
+  /(?:token|tokenhint|jwt|secret|passw(?:or)?d|authorization|assertion|signature|sess(?:ion)?id|(?:api|app|auth|access|secret|private|provision|subscription|functions)key)(?:bin|confirm(?:ation)?|\d*)$/
 
 /** Standard headers that forward-auth passes on, or that request-transformer sets, beside credentials. */
 const neverSecret =
   /^(?:accept(?:charset|encoding|language)?|content(?:type|length|encoding)|cachecontrol|cookie|host|origin|referer|useragent|xrequestedwith|xrealip|xrequestid|xforwarded(?:for|host|port|proto|prefix))$/
 
 const urlHeaders = /(?:referer|location|link|refresh|ur[il]|path)$/
+
+/** Browsers cannot set headers on a WebSocket, so pages send their token as a subprotocol. */
+const holdsToken = /bearer|token|auth|key|[^\s,]{32}/i
 
 /** The fields in which key-auth and jwt list their parameters. Custom plugins often copy them. */
 const namingFields = ['key_names', 'uri_param_names']
@@ -36,7 +40,7 @@ const headerCharsMax = 64
 /** V8 keeps the whole request head in memory for a longer slice of it. */
 const parameterCharsMax = 12
 
-type Kind = 'plain' | 'secret' | 'url' | 'cookie' | 'set-cookie'
+type Kind = 'plain' | 'secret' | 'url' | 'cookie' | 'set-cookie' | 'protocols'
 
 /** Names are never removed: clients keep sending a key after its plugin has changed. */
 export class SecretNames {
@@ -98,6 +102,8 @@ export class SecretNames {
     const kind = this.#kinds.get(lowerName) ?? this.#classify(lowerName, headerCharsMax)
     if (kind === 'plain') return value
     if (kind === 'secret') return redacted
+    if (kind === 'protocols') return holdsToken.test(value) ? redacted : value
+    if (lowerName === 'link') return value.replace(/[^<>]+/g, (part) => this.maskUrl(part))
     if (kind === 'url') return this.maskUrl(value)
     return maskCookies(value, kind === 'cookie')
   }
@@ -108,7 +114,7 @@ export class SecretNames {
    */
   maskUrl(url: string, isAll = false): string {
     if (!/[=@%]/.test(url)) return url
-    const text = url.includes('@') ? url.replace(/^([a-z]+:\/\/)[^/?#]*@/i, `$1${redacted}@`) : url
+    const text = url.includes('@') ? url.replace(/((?:^|=)[a-z]+:\/\/)[^/?#]*@/gi, `$1${redacted}@`) : url
     let masked = ''
     let copied = 0
     let pathEnd: number | undefined
@@ -144,8 +150,10 @@ export class SecretNames {
 
   #classify(name: string, cachedCharsMax: number): Kind {
     let kind: Kind = urlHeaders.test(name) ? 'url' : 'plain'
-    if (name === 'cookie' || name === 'set-cookie') kind = name
+    if (name === 'sec-websocket-protocol') kind = 'protocols'
     else if (this.has(decodeParameter(name))) kind = 'secret'
+    else if (/^(?:x-.*)?(?:set-)?cookie$/.test(name))
+      kind = name.endsWith('set-cookie') ? 'set-cookie' : 'cookie'
     if (this.#kinds.size >= cachedNamesMax) this.#kinds.clear()
     if (name.length <= cachedCharsMax) this.#kinds.set(name, kind)
     return kind

@@ -19,7 +19,8 @@ describe('the secret parameters of a logged URL', () => {
         'X-',
         'x-',
       ),
-    'login forms': 'user=ann&password=X&passwd=X&pwd=X',
+    'login forms':
+      'user=ann&password=X&passwd=X&pwd=X&password2=X&password_confirmation=X&apikey[0]=X&SAMLResponse=X',
     'common APIs':
       'x-api-key=X&auth=X&authorization=X&authToken=X&api_token=X&private_token=X&secret=X&api_secret=X',
   }))
@@ -54,6 +55,12 @@ describe('the secret parameters of a logged URL', () => {
       ['set-cookie', 'a=1; Path=/; HttpOnly', 'a=X; Path=/; HttpOnly'],
       ['x-amz-security-token', 'a', 'X'],
       ['x-original-uri', '/?a=1&key=2', '/?a=1&key=X'],
+      ['x-api-key-bin', 'a', 'X'],
+      ['x-forwarded-cookie', 'a=1', 'a=X'],
+      ['sec-websocket-protocol', 'access_token, a', 'X'],
+      ['sec-websocket-protocol', 'graphql-transport-ws'],
+      ['link', '</?token=a>; rel="next", </?p=9>', '</?token=X>; rel="next", </?p=9>'],
+      ['referer', '/?u=https://a:b@c.test/', '/?u=https://X@c.test/'],
       ['idempotency-key', 'a'],
       ['www-authenticate', 'Key realm="a"'],
     ] as [string, string, string?][])
