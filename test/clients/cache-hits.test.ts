@@ -85,7 +85,7 @@ describe('proxy-cache behind a load balancer', () => {
         await browser.open(`${url}/${page}`)
         await browser.run(async () => {
           for (const cache of ['default', 'no-cache', 'reload', 'no-store'] as const)
-            await (await fetch('/data', { cache, priority: cache === 'reload' ? 'low' : 'high' })).text()
+            await (await fetch('/data', { cache })).text()
         })
       }
       for (const agent of ['curl/7', 'curl/8']) await curl('--user-agent', agent, `${url}/data`)

@@ -5,8 +5,8 @@
 import type { ParameterizedContext } from 'koa'
 import { type Clock, type Timer, timerMsMax } from '../../base/clock.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
-import { hashToken, type UserRow } from '../../model/entities/users.ts'
-import { hasExpired, usersTable } from '../../model/stored.ts'
+import { hasExpired, hashToken, type UserRow } from '../../model/entities/users.ts'
+import { usersTable } from '../../model/stored.ts'
 import { unauthorized } from './errors.ts'
 import type { LogView } from './log-view.ts'
 

@@ -53,6 +53,11 @@ export function hashToken(token: string): string {
   return hash('sha256', token)
 }
 
+/** Users are deleted some time after they expire. Unlike for a credential, 0 is a time in the past. */
+export function hasExpired({ expires_at }: UserRow, nowMs: number): boolean {
+  return expires_at !== null && expires_at <= nowMs
+}
+
 /** Returns the seconds that the user has left, or null if it never expires. */
 export function ttlOf({ expires_at }: UserRow, nowMs: number): number | null {
   return expires_at === null ? null : Math.max(0, Math.ceil((expires_at - nowMs) / 1000))

@@ -8,8 +8,8 @@ import type { RoutedRequest } from '../pipeline/match.ts'
 import { errorMessage, isGrpcType } from './dialect/error-message.ts'
 import { schemeOf } from './matched-route.ts'
 import { splitHost } from './router/request-attributes.ts'
+import type { Protocol } from './router/route.ts'
 import { isForGrpc, type Route } from './router/route.ts'
-import type { Protocol } from './router/twins.ts'
 
 export function protocolOf(request: RoutedRequest, peerTrust: PeerTrust): Protocol {
   const { httpVersion, headers } = request.incoming

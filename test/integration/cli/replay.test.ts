@@ -210,7 +210,10 @@ describe('troop config replay', () => {
     }
     const changed = 'upstream_query: null -> null'
     expect(await verdictsWith(keyAuth)).to.deep.equal([changed, 'same'])
-    expect(await verdictsWith({ name: 'key-auth' })).to.deep.equal(['same', changed])
+    expect(await verdictsWith({ name: 'key-auth', config: { hide_credentials: false } })).to.deep.equal([
+      'same',
+      changed,
+    ])
     expect(await verdictsWith(keyAuth, { name: 'jwt' })).not.to.include('same')
   })
 

@@ -156,7 +156,7 @@ forEachProtocolAndModel('faults of one request', (way, model) => {
 
     it('keeps the response, and logs an error, if only the log record is invalid', async () => {
       phases.access = (request) => {
-        request.query = 5 as never
+        request.credential = Object.defineProperty({}, 'id', { enumerable: true, get: () => expect.fail() })
         return undefined
       }
       expect((await twice()).map(({ status }) => status)).deep.equal([200, 200])

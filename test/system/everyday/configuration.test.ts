@@ -45,7 +45,7 @@ describe('commands for the configuration of a cluster', () => {
     }
     await write({})
     await cluster.troop('config', 'apply', file)
-    expect((await cluster.two.call('/replayed/7?apikey=sesame')).status).to.equal(200)
+    expect((await cluster.two.call('/replayed/7?name=sesame')).status).to.equal(200)
     await until(async () => (await readFile(log, 'utf8').catch(() => '')).endsWith('\n'))
     expect(await cluster.troop('config', 'replay', log, file)).to.include(
       '1 request: 0 different, 1 with the same route and outcome, 0 not judged.',

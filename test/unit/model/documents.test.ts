@@ -192,13 +192,18 @@ function withOwnFields(plugin: string, document: JsonObject): JsonObject {
       config: { ...config, fields: [...config.fields, ...(added[plugin] ?? [])] },
     }
   })
-  return withSecretKeyFile(withHiddenCredentials({ ...document, fields }))
+  // acme's Redis settings have no effect.
+  const own = { ...document, fields }
+  return withSecretKeyFile(plugin === 'acme' ? own : withSafeDefaults(own))
 }
 
-/** Kong hides credentials by default since 3.14. */
-function withHiddenCredentials(document: JsonObject): JsonObject {
+/** The defaults that Troop has changed, because Kong 3.9's leak or lose data. */
+function withSafeDefaults(document: JsonObject): JsonObject {
+  const verified = ['hide_credentials', 'verify_ldap_host', 'ssl_verify', 'https_verify']
+  const defaults = new Map<string, Json>(verified.map((name) => [name, true]))
+  defaults.set('log_type', 'None').set('empty_arrays_mode', 'correct')
   return JSON.parse(JSON.stringify(document), (name, value) =>
-    name === 'hide_credentials' ? { ...value, default: true } : value,
+    defaults.has(name) ? { ...value, default: defaults.get(name) } : value,
   )
 }
 

@@ -42,12 +42,12 @@ describe('the settings of the sign-in to the Admin UI', () => {
     )
 
   it('let no other group grant a role once roles are mapped', async () => {
-    const isOnlyMapped = async (more: object) =>
+    const isOnlyMapped = async (more: Parameters<typeof withConf>[0]) =>
       signInOf((await load(withConf(more))).config)?.onlyMappedRoles
     const roles = { platform: 'admin' }
     expect(await isOnlyMapped({ roles })).to.equal(true)
     expect(await isOnlyMapped({ roles, only_mapped_roles: false })).to.equal(undefined)
-    expect(await isOnlyMapped({ roles: undefined })).to.equal(undefined)
+    expect(await isOnlyMapped({ roles: undefined as never })).to.equal(undefined)
   })
 
   it('accept only_mapped_roles, and reject a value for it that is not a boolean', async () => {

@@ -42,7 +42,7 @@ export interface Freshness {
   readonly initialAgeSeconds: number
   /** True if the response must not be served once it is stale, even to a client that sends `max-stale`. */
   readonly forbidsStale: boolean
-  /** The service's lifetime, if `cache_ttl` cannot extend it: it is over already, or `forbidsStale` is set. */
+  /** The service's lifetime, if `cache_ttl` cannot extend it: it is over, or `forbidsStale` is set. */
   readonly ttlSecondsMax: number | undefined
 }
 

@@ -4,7 +4,7 @@ import { normalizeHostName } from '../../../base/net/host-name.ts'
 import type { ClientAddress, Peer } from '../../http/client-address.ts'
 import type { Headers } from '../../http/headers.ts'
 import type { IncomingRequest } from '../../http/request.ts'
-import type { Protocol } from './twins.ts'
+import type { Protocol } from './route.ts'
 
 export interface RequestAttributes {
   readonly method: string

@@ -45,3 +45,6 @@ export function hasLooseSpelling({ paths, expression }: Route): boolean {
 export function isForGrpc({ protocols }: Route): boolean {
   return protocols?.some((one) => one.startsWith('grpc')) ?? false
 }
+
+/** The protocol of a request, as in a route's `protocols`. */
+export type Protocol = 'http' | 'https' | 'grpc' | 'grpcs'

@@ -3,9 +3,7 @@
 // left to the ids: a route for HTTPS must keep rejecting HTTP, and not leave it to a broader route.
 import { memoize } from '../../../base/memoize.ts'
 import type { Candidate } from './candidate.ts'
-import { isForRequests, type Route } from './route.ts'
-
-export type Protocol = 'http' | 'https' | 'grpc' | 'grpcs'
+import { isForRequests, type Protocol, type Route } from './route.ts'
 
 /** Returns 0 if the route lists a request's protocol, 1 if it accepts it anyway, and 2 if it rejects it. */
 export function misfitOf({ protocols }: Route, protocol: Protocol): number {

@@ -126,7 +126,7 @@ describe('the conversion of Kong 0.8 APIs', () => {
       plugins: [
         plugin('rate-limiting', { minute: 5, hour: null, async: true }, { consumer_id }),
         plugin('request-transformer', { add: null }, { api_id, consumer_id }),
-        plugin('key-auth', { key_names: ['k'] }, { enabled: false }),
+        plugin('key-auth', { key_names: ['k'], hide_credentials: false }, { enabled: false }),
         plugin('key-auth', { key_names: ['l'] }, { consumer_id }),
       ],
       basicauth_credentials: [{ id: idOf(60), consumer_id, username: 'u', password: null }],
@@ -135,7 +135,7 @@ describe('the conversion of Kong 0.8 APIs', () => {
     expect([file.consumers, file.plugins, file.services[0].plugins]).to.deep.equal([
       [{ id: consumer_id, custom_id: 'c', plugins: [{ name: 'rate-limiting', config: limit }] }],
       [
-        { name: 'key-auth', config: { key_names: ['k'] }, enabled: false },
+        { name: 'key-auth', config: { key_names: ['k'], hide_credentials: false }, enabled: false },
         { name: 'request-transformer', service: 'api-1', consumer: consumer_id },
       ],
       undefined,

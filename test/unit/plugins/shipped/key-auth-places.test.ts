@@ -57,7 +57,7 @@ describe('the keys of key-auth', () => {
           }),
         )
         .catch(String)
-    const config = { key_names: ['first', 'second'], key_in_body: true }
+    const config = { key_names: ['first', 'second'], key_in_body: true, hide_credentials: false }
     await plugin.configure(config)
     expect(await outcomeWith('first')).equal('bob')
     expect(await outcomeWith('second')).include('the body was read')

@@ -46,7 +46,7 @@ describe('the access phase of ldap-auth', () => {
     expect(await plugin.outcomeOf(request)).equal('passed')
     expect(request.headers.toObject())
       .include({ 'x-credential-identifier': 'a,b' })
-      .and.property('authorization')
+      .and.not.property('authorization')
     expect(await logIn('ann:wr:ong\n')).equal(refused)
     expect(directory.binds).deep.equal([
       ['uid=a\\2cb,dc=test', 'right'],

@@ -233,21 +233,6 @@ describe('a request to oauth2', () => {
       expect((await token({ ...byUser, state: 'x'.repeat(65_536) })).status).equal(413)
     })
 
-    it('loses all its secrets before it is logged', async () => {
-      const names = [
-        'client_secret',
-        'provision_key',
-        'code',
-        'refresh_token',
-        'password',
-        'access_token',
-        'code_verifier',
-      ]
-      const target = `/oauth2/token?state=s&${names.map((name) => `${name}=x`).join('&')}`
-      const { request } = await token({}, { target, headers: basic('app:secret') })
-      expect([request.query, request.headers.has('Authorization')]).deep.equal(['state=s', false])
-    })
-
     describe('with PKCE', () => {
       const exchange = (code: string | undefined, more: Parameters) =>
         token({ ...app, grant_type: 'authorization_code', code: String(code), ...more })

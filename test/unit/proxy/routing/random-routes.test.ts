@@ -2,9 +2,8 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import type { Exactness } from '../../../../src/proxy/pipeline/match.ts'
 import { Explanation } from '../../../../src/proxy/routing/router/explanation.ts'
-import type { Route } from '../../../../src/proxy/routing/router/route.ts'
+import type { Protocol, Route } from '../../../../src/proxy/routing/router/route.ts'
 import { RouteIndex } from '../../../../src/proxy/routing/router/route-index.ts'
-import type { Protocol } from '../../../../src/proxy/routing/router/twins.ts'
 import { makeRoute, requestOf } from '../../../support/proxy/routing.ts'
 
 describe('RouteIndex, with random routes', () => {
