@@ -1,7 +1,7 @@
 // What a node needs in order to run a row. A node can have a row and yet be unable to run it, because it
-// lacks a plugin or a vault's value. Writes and plans report such nodes.
+// lacks a plugin or a vault's value. Writes and plans report such nodes, and those that lack memory.
 import { TroopError } from '../base/errors.ts'
-import { type Row, stringsIn } from '../base/json.ts'
+import { type Row, stringsIn, textLengthOf } from '../base/json.ts'
 import { referencesIn } from '../base/vault-reference.ts'
 import { isVaultReference } from './checks/formats.ts'
 import { gatewayTables } from './stored.ts'
@@ -36,6 +36,12 @@ export interface NodeCapabilities {
   /** @throws {DatastoreAway} {DatastoreError} */
   findUnmet(needs: RowNeeds): Promise<readonly UnmetNeed[]>
   /**
+   * Call it before a write. A node cannot reject a change from the log, so one without room would be killed.
+   * @param length  see `changeLengthOf`
+   * @throws {NodesLackMemory}
+   */
+  requireRoom(length: number): Promise<void>
+  /**
    * Returns options with which a write to `table` throws `PluginUnavailable` instead of committing. The nodes
    * are read beforehand, since the transaction may hold the node's only connection.
    * @throws {DatastoreAway} {DatastoreError}
@@ -46,6 +52,7 @@ export interface NodeCapabilities {
 /** For writers that have no cluster to query. */
 export const uncheckedCapabilities: NodeCapabilities = {
   findUnmet: async () => [],
+  requireRoom: async () => {},
   pluginCheckOptions: async () => ({}),
 }
 
@@ -56,6 +63,26 @@ export class PluginUnavailable extends TroopError {
   constructor(message: string) {
     super('plugin-unavailable', message, { hint: PluginUnavailable.hint, expose: true })
   }
+}
+
+export class NodesLackMemory extends TroopError {
+  constructor(nodes: string) {
+    super('nodes-lack-memory', `the change is too large for the free memory of ${nodes}`, {
+      hint: 'nothing was changed; write fewer or smaller entities at once, or raise the memory limit there',
+      expose: true,
+    })
+  }
+}
+
+/** Nodes budget this much text for each row of a transaction by counting the rows. */
+const ordinaryLength = 1024
+
+/**
+ * Returns how much text the rows of a change have beyond that of ordinary rows.
+ * @param rows  an updated row counts in both versions, since its event has both
+ */
+export function changeLengthOf(rows: readonly (Row | undefined)[]): number {
+  return rows.reduce((sum, row) => sum + Math.max(0, textLengthOf(row) - ordinaryLength), 0)
 }
 
 /** Deleted and disabled rows need nothing. */

@@ -40,14 +40,14 @@ export class EntityWriter extends EntityReader {
   readonly #slowChecks: SlowChecks
   readonly #rows: StoreTransaction
   readonly #precondition: Precondition
-  readonly #checkMemory: (rows: readonly Row[]) => void
+  readonly #checkMemory: (rows: readonly Row[]) => Promise<void>
 
   constructor(
     rows: StoreTransaction,
     context: ModelContext,
     precondition: Precondition,
     slowChecks: SlowChecks,
-    checkMemory: (rows: readonly Row[]) => void,
+    checkMemory: (rows: readonly Row[]) => Promise<void>,
   ) {
     super(rows, context)
     this.#slowChecks = slowChecks
@@ -62,7 +62,7 @@ export class EntityWriter extends EntityReader {
     const table = this.table(entity)
     if (entity.key) await this.#removeExpired(entity, { [entity.key]: row[entity.key] as string })
     const stored = toStored(entity, row, this.context.clock.now())
-    this.#checkMemory([stored])
+    await this.#checkMemory([stored])
     const written = await translateViolations(entity, this.#rows.insert(table, stored))
     return this.#finish(entity, written, row.snis)
   }
@@ -120,7 +120,7 @@ export class EntityWriter extends EntityReader {
     if (!where || (await this.#removeExpired(entity, where)) === 'absent') return null
     let row: Row = {}
     const revise = async (current: Row) => {
-      this.#checkMemory([current])
+      await this.#checkMemory([current])
       const old = await this.load(entity, current)
       this.#precondition(this.show(entity, old))
       if (isPatch) rejectIfSealed(entity.name, current, given.input)
@@ -131,7 +131,7 @@ export class EntityWriter extends EntityReader {
       this.#warnOfMove(scope, prepared)
       row = await this.#hashSecret(entity, prepared, old, given)
       const stored = toStored(entity, row, this.context.clock.now())
-      this.#checkMemory([current, stored])
+      await this.#checkMemory([current, stored])
       // A PATCH without a `ttl` leaves the expiry unchanged.
       return isPatch && row.ttl === undefined && entity.expires
         ? { ...stored, expires_at: current.expires_at ?? null }

@@ -107,6 +107,7 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
   },
   'outcome-unknown': withHint(503),
   'out-of-memory': withHint(503),
+  'nodes-lack-memory': withHint(503),
   'parse-memory': ({ message, hint, isTemporary }: ParseRejected, effect) =>
     isTemporary
       ? retryLater(`${message}${effect}`)

@@ -303,6 +303,12 @@ export class MemoryBudget implements Memory {
     this.measure()
   }
 
+  /** True if a step that cannot be rejected would stay below the limit. Jobs would be ended for it. */
+  hasRoomFor(bytes: number): boolean {
+    this.collectFor(bytes)
+    return !this.#isLimited || this.use.usedBytes - this.use.jobBytes + bytes <= this.thresholds.ceiling
+  }
+
   track(socket: Socket): void {
     this.sockets.add(socket.on('close', this.#untrack))
     this.check()

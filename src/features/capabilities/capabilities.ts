@@ -12,12 +12,12 @@ import { databaseOf } from '../../node/steps/node-datastore.ts'
 import type { DegradedNode } from '../../reports/node-reports.ts'
 import { findDegradedNodes, nodeLoad } from '../../reports/node-reports.ts'
 import { servesTraffic } from '../../settings/roles.ts'
-import { announcementOf, ClusterCapabilities, referenceHandlers } from './cluster-capabilities.ts'
+import { announcementOf, ClusterCapabilities, referenceHandlers, roomQuery } from './cluster-capabilities.ts'
 
 const loadQuery = new QueryDefinition('report', z.undefined(), z.object({ load: nodeLoad }))
 
 export const capabilities = defineFeature(
-  ({ setup, agent: { cluster, catalog }, datastore, vaultSources }) => {
+  ({ setup, agent: { cluster, catalog, changeMemory }, datastore, vaultSources }) => {
     const announce = () => cluster.announcer.announce(announcementOf(setup))
     const storedVaults = () => catalog.rows(gatewayTables.vaults)
     return {
@@ -27,7 +27,10 @@ export const capabilities = defineFeature(
         plugins: () => setup.plugins,
         answerLimitMs: () => replyLimits(setup.config['cluster.ack_timeout']).warningMs,
       }),
-      answers: servesTraffic(setup.config) ? referenceHandlers(storedVaults, vaultSources) : {},
+      answers: {
+        ...(servesTraffic(setup.config) && referenceHandlers(storedVaults, vaultSources)),
+        ...roomQuery.handleWith(({ length }) => changeMemory?.hasRoomFor(length) ?? true),
+      },
       async compare() {
         const unableNodes = await findUnableNodes(cluster)
         return unableNodes.length > 0 ? { unableNodes } : {}

@@ -105,7 +105,8 @@ export class FileApplier {
         this.follow()
         return omitted
       } catch (error) {
-        if (error instanceof PluginUnavailable) return this.#postpone(error)
+        if (error instanceof PluginUnavailable || codeOf(error) === 'nodes-lack-memory')
+          return this.#postpone(error as Error)
         const outage = asOutage(error)
         if (!outage || !onOutage || signal.aborted) throw error
         await onOutage(outage)
@@ -144,7 +145,7 @@ export class FileApplier {
   }
 
   /** Startup continues, since data planes need a running control plane to announce their new plugin. */
-  #postpone({ message }: PluginUnavailable): string[] {
+  #postpone({ message }: Error): string[] {
     this.#watch.repeat()
     this.follow()
     return [`The files have not been applied yet because ${message}`]

@@ -7,7 +7,7 @@ import type { MemoryBudget } from '../../base/threads/memory-budget.ts'
 import { type LogEvent, lengthOf } from '../../event-log/event.ts'
 
 export interface ChangeMemoryDeps {
-  readonly memory: Pick<MemoryBudget, 'check' | 'isShortOf' | 'collectFor' | 'spareBytes'>
+  readonly memory: Pick<MemoryBudget, 'check' | 'isShortOf' | 'collectFor' | 'spareBytes' | 'hasRoomFor'>
   /** Resolves once the workers have collected their garbage, and the local copy has stored all changes. */
   readonly settleOthers: () => Promise<unknown>
   readonly clock: Clock
@@ -41,6 +41,11 @@ export class ChangeMemory {
   /** A transaction with more events is not read. A full reload reads its rows in batches instead. */
   get eventsMax(): number {
     return Math.max(eventsMin, Math.floor(this.#deps.memory.spareBytes / bytesPerEvent))
+  }
+
+  /** True if this node could apply a change whose rows have this much text right now. */
+  hasRoomFor(length: number): boolean {
+    return this.#deps.memory.hasRoomFor(length * bytesPerCharacter)
   }
 
   /** Call it between reading and applying the events. Reading leaves buffers of several times their size. */

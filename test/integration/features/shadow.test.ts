@@ -81,7 +81,7 @@ describe('a shadow run in a worker @slow', () => {
     database = openDatabase(test, patientDatabase)
     store = new PostgresStore(database)
     model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random })
-    const capabilities = { findUnmet: async () => [] }
+    const capabilities = { findUnmet: async () => [], requireRoom: async () => {} }
     configuration = new GatewayConfiguration({ model, clock: systemClock, random, store, capabilities })
     upstream = await new Upstream().start()
     const monotonic = () => (time.nowMs += time.stepMs)

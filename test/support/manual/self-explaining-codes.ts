@@ -20,7 +20,7 @@ const bySubject: Readonly<Record<string, string>> = {
   Postgres: `datastore-error datastore-too-new migration-failed postgres-too-old
     embedded-postgres-failed no-embedded-postgres`,
   'The import from Kong': 'kong-not-found kong-unreadable kong-import-refused gateway-not-empty',
-  Changes: `invalid refused already-exists does-not-exist still-referenced nodes-too-old
+  Changes: `invalid refused already-exists does-not-exist still-referenced nodes-too-old nodes-lack-memory
     user-revoked activation-refused sealed-input row-unopened outcome-unknown`,
   'Other nodes': `key-invalid key-configured key-replaced peer-untrusted hello-refused name-taken
     loopback-advertised`,

@@ -60,6 +60,24 @@ function routes(count: number, version: number): JsonObject {
   return { routes: Array.from({ length: count }, (_, i) => ({ ...routeOf(i), ...(i === 0 && { plugins }) })) }
 }
 
+function mockRoutes(count: number, length: number, version: number): JsonObject {
+  const mock = () => ({ name: 'request-termination', config: { status_code: 200, body: filler(length) } })
+  const routeOf = (index: number) => ({
+    name: `r${index}`,
+    paths: [`/r${index}/v${version}`],
+    plugins: [mock()],
+  })
+  return { routes: Array.from({ length: count }, (_, index) => routeOf(index)) }
+}
+
+/** A full node has no room to replace these. */
+const oversized: Readonly<Record<string, Kind['write']>> = {
+  'a mock response of 4 MB': () => plugin('request-termination', { body: filler(4_000_000) }),
+  'a mock response of 9 MB': () => plugin('request-termination', { body: filler(9_000_000) }),
+  'a file with five entities of 2 MB': (version) => applied(mockRoutes(5, largeLength, version)),
+  'a file with 100 entities of 50 kB': (version) => applied(mockRoutes(100, 50_000, version)),
+}
+
 const kinds: Readonly<Record<string, Kind>> = {
   'an OpenAPI document': {
     write(version) {
@@ -206,6 +224,26 @@ for (const role of ['node', 'data plane'])
       expect(sockets.every(isOpen), 'all WebSockets are open').to.equal(true)
       expect((await node.peakUse()).unreclaimable, 'the peak use').to.be.below(limitBytes)
     }
+
+    for (const [name, write] of Object.entries(oversized))
+      it(`is named by the rejection of ${name}`, async () => {
+        const { kills } = node.group
+        const statuses: number[] = []
+        for (let version = 1; version <= 10; version++) {
+          const { status, text } = await writer.askGateway(...write(version))
+          statuses.push(status)
+          if (status !== 200)
+            expect(text).to.match(/too large for the free memory of \S+; nothing was changed/)
+          expect(node.group.kills, `kills by version ${version}`).to.equal(kills)
+        }
+        console.log(`      ${sockets.length} WebSockets; ${statuses}; ${await node.peak()}`)
+        expect(statuses).to.include(503)
+        await writer.askGateway('DELETE', `/routes/api/plugins/${id}`)
+        expect((await writer.askGateway(...applied(routes(1, 0)))).headers.get('x-troop-applied')).to.equal(
+          '2/2',
+        )
+        expect(sockets.every(isOpen), 'all WebSockets are open').to.equal(true)
+      })
 
     for (const [name, kind] of Object.entries(kinds))
       it(`survives ten versions of ${name}`, async () => {
