@@ -244,7 +244,7 @@ describe('a shadow run in a worker @slow', () => {
       ['a new tag', [tracer], [tracer, tag], '', 'keep their route, address, headers', strict],
       ['an anonymous consumer', [], [guarded({ anonymous: 'alice' })], 'guard-changes', '! Affects security', { allow_unjudged: true }],
       ['an accepted change of a guard', [], [guarded({ anonymous: 'alice' })], '', '~ Affects security', allowed],
-      ['a key that is passed on', [guarded({ hide_credentials: true })], [], 'guard-changes,differences', 'header apikey', strict],
+      ['a key that is passed on', [], [guarded({ hide_credentials: false })], 'guard-changes,differences', 'header apikey', strict],
       ['a deleted acl', [inGroup, acl('a')], [inGroup], 'guard-changes', 'plugin acl is deleted'],
       ['a deleted guard without traffic', [onIdleRoute('jwt', {})], [], 'guard-changes', 'jwt on service reports'],
       ['a narrower guard with other settings', [], [withRoute({ plugins: [{ name: 'key-auth', config: { anonymous: 'alice' } }] })], 'guard-changes', 'overrides a broader'],
@@ -491,12 +491,12 @@ describe('a shadow run in a worker @slow', () => {
 
   it("leaves the real request's headers and body alone", async () => {
     await apply()
-    await shadow(withPlugin('request-transformer', { remove: { headers: ['apikey'], body: ['a'] } }))
-    const { groups } = await compare('POST /orders', [...key, 'Content-Type', 'application/json'], '{"a":1}')
+    await shadow(withPlugin('request-transformer', { remove: { headers: ['x-team'], body: ['a'] } }))
+    const { groups } = await compare('POST /orders', [...key, 'X-Team', 'one', 'Content-Type', 'application/json'], '{"a":1}')
     const seen = upstream.seen.at(-1)
-    expect([seen?.headers.apikey, seen?.body]).to.deep.equal(['secret-key', '{"a":1}'])
+    expect([seen?.headers['x-team'], seen?.body]).to.deep.equal(['one', '{"a":1}'])
     expect(groups[0]?.differs).to.deep.include({
-      headers: ['apikey'],
+      headers: ['x-team'],
       parts: ['the edits of request-transformer'],
     })
   })

@@ -95,6 +95,7 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'trace headers: default_format jaeger, none in',
   ],
   'A request without an upstream has no upstream latency of -1': ['logs: datadog, refused'],
+  'Log records have no credentials': ['logs: http-log'],
   'The parser of Lua has other texts': ['logs: bad lua'],
   'There are no nginx timers to count, and the AI metrics are listed before their first use': [
     'prometheus: series',

@@ -298,7 +298,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     }
     const add = { querystring: ['tenant:a', 'copy:$(headers.authorization)'] }
     await use({
-      'basic-auth': {},
+      'basic-auth': { hide_credentials: false },
       'request-transformer': { replace: { headers: ['Authorization:Bearer sk-short-lived'] }, add },
     })
     expect(await extrasFor(null, signedIn, '/?other=b')).deep.equal({ ...token, tenant: 'a' })

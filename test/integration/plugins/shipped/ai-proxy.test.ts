@@ -422,7 +422,7 @@ describe('ai-proxy @slow', () => {
     async function requireKey(): Promise<void> {
       const { setup } = at.plugin
       setup.addKey(setup.addConsumer('team'), 'client-key')
-      await setup.add('key-auth', { key_names: ['token', 'authorization'], key_in_body: true })
+      await setup.add('key-auth', { key_names: ['token', 'authorization'], key_in_body: true, hide_credentials: false })
     }
 
     for (const [place, authWith] of Object.entries(places))

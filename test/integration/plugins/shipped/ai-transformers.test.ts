@@ -74,7 +74,7 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
     it("hides the caller's key in a body from the model", async () => {
       const { setup } = at.plugin
       setup.addKey(setup.addConsumer('team'), 'client-key')
-      await setup.add('key-auth', { key_in_body: true })
+      await setup.add('key-auth', { key_in_body: true, hide_credentials: false })
       await configure()
       await at.post({ apikey: 'client-key' }, ['Content-Type', 'application/json'])
       expect(at.first.asked[0]?.text).include('REDACTED').not.include('client-key')
