@@ -120,12 +120,8 @@ export class Authenticator {
     find: () => CredentialResult | Promise<CredentialResult>,
     hide?: () => unknown,
   ): undefined | Promise<undefined> {
+    if (config.anonymous !== null && request.credential) return andThen(hide?.(), () => undefined)
     const hidden = hiddenCredentials.get(request)
-    if (config.anonymous !== null && request.credential) {
-      hide?.()
-      hiddenCredentials.set(request, hidden)
-      return undefined
-    }
     return andThen(find(), (found) => {
       const reject = (reason: string | Denial, claimed?: ClaimedCredential) => {
         hiddenCredentials.set(request, hidden)

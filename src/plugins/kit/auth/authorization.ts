@@ -34,13 +34,16 @@ export function findCredential(
   if (name === undefined) return undefined
   const values = credentialValues(request, name)
   if (values.length === 0) return findCredential(request, isHidden, verify, at + 1)
-  if (typeof isHidden === 'function' ? values.some(isHidden) : isHidden) request.headers.remove(name)
+  if (typeof isHidden === 'function' ? values.some(isHidden) : isHidden) {
+    request.headers.remove(name)
+    // Some clients send the same credential in both headers.
+    if (at === 0) withhold(request, 'authorization', (value) => values.includes(value))
+  }
+  if (!request.headers.has(name)) noteHidden(request, 'header', name)
   const found = values.length === 1 ? verify(values[0] as string) : null
   return andThen(found, (credential) => {
     if (credential === false) return null
-    if (!credential) return findCredential(request, isHidden, verify, at + 1) ?? null
-    if (!request.headers.has(name)) noteHidden(request, 'header', name)
-    return credential
+    return credential ?? findCredential(request, isHidden, verify, at + 1) ?? null
   })
 }
 

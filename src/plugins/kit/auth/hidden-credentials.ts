@@ -5,6 +5,7 @@ import { cookiePairs } from '../../../base/http/cookie.ts'
 import type { PluginHeaders, PluginRequest } from '../../api/request.ts'
 import { spellingIn } from '../header-spelling.ts'
 import { PerRequest } from '../per-request.ts'
+import { withoutParameter } from '../query.ts'
 
 /** `Authenticator` drops the entries of a credential that it rejects. */
 export const hiddenCredentials = new PerRequest<readonly HiddenCredential[] | undefined>()
@@ -22,7 +23,7 @@ export function noteHidden(
   hiddenCredentials.set(request, [...(hiddenCredentials.get(request) ?? []), { location, name }])
 }
 
-/** True if an authentication plugin has accepted this parameter as the credential, and then removed it. */
+/** True if an authentication plugin has removed this parameter as a credential, and has not rejected it. */
 export function isHiddenCredential(request: PluginRequest, location: string, name: string): boolean {
   const fold = (text: string) => (location === 'header' ? text.toLowerCase() : text)
   const hidden = hiddenCredentials.get(request) ?? []
@@ -36,6 +37,26 @@ export function callerHeaderOf(request: PluginRequest, name: string): string | u
   const { headers } = request.incoming
   const spelling = spellingIn(headers, name)
   return isHiddenCredential(request, 'header', spelling) ? headers.get(spelling) : undefined
+}
+
+/** Also removes it from `Referer`, in which a browser repeats the URL of its page. */
+export function removeParameter(request: PluginRequest, name: string): void {
+  request.query = withoutParameter(request.query, name)
+  const referer = request.headers.get('referer')
+  if (referer?.includes(`${name}=`)) request.headers.set('Referer', urlWithout(referer, [name]))
+}
+
+/** Returns the client's URL, or its end, for a server that must not get the hidden credentials. */
+export function withoutHiddenParameters(request: PluginRequest, url: string): string {
+  const hidden = hiddenCredentials.get(request) ?? []
+  const names = hidden.flatMap(({ location, name }) => (location === 'query' ? name : []))
+  return names.length > 0 ? urlWithout(url, names) : url
+}
+
+function urlWithout(url: string, names: readonly string[]): string {
+  const [path = '', query] = url.split(/\?(.*)/s)
+  const rest = names.reduce(withoutParameter, query)
+  return rest === undefined ? path : `${path}?${rest}`
 }
 
 /** The values that `withhold` has removed, by the lowercase name of their header. */

@@ -16,6 +16,7 @@ import {
 import { formCost, quotingCost } from '../../../base/parsing/text-cost.ts'
 import { parseMemoryOf, type TypedRowsRequest } from '../../api/internal-request.ts'
 import { Refusal } from '../../api/plugin.ts'
+import { withoutHiddenParameters } from '../../kit/auth/hidden-credentials.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import { readParts } from '../../kit/editing/multipart.ts'
 import type { Forwarded } from '../../kit/functions/function-phases.ts'
@@ -78,7 +79,7 @@ function eventOf(
     ...(config.forward_request_method && { request_method: request.method }),
     ...(config.forward_request_headers && { request_headers: mapValues(headers, oneOrAll) }),
     ...(config.forward_request_uri && {
-      request_uri: pathAndQuery(request.incoming.target),
+      request_uri: withoutHiddenParameters(request, pathAndQuery(request.incoming.target)),
       request_uri_args: query,
     }),
     ...(config.forward_request_body && forwardedBody(body, type, config, memory)),

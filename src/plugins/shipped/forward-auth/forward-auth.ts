@@ -19,6 +19,7 @@ import { Refusal } from '../../api/plugin.ts'
 import { skipsAsPreflight } from '../../api/preflight.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
+import { withoutHiddenParameters } from '../../kit/auth/hidden-credentials.ts'
 import { removeClientCopies } from '../../kit/auth/identity.ts'
 import { clientUrl, hasHiddenParent } from '../../kit/client-url.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
@@ -167,7 +168,7 @@ function authorizationHeaders(
     'x-forwarded-method': method,
     'x-forwarded-proto': scheme,
     'x-forwarded-host': host,
-    'x-forwarded-uri': path + search,
+    'x-forwarded-uri': path + withoutHiddenParameters(request, search),
     'x-forwarded-for': request.clientAddress,
   }
 }

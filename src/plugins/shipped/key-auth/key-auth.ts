@@ -81,7 +81,9 @@ export const keyAuth = defineShippedPlugin({
             return findCredential(catalog, key, key === authorization ? bearer.exec(key)?.[1] : undefined)
           })
         }
-        return authenticator.authenticate(request, config, tools, find, () => hideUnusedKey(request, config))
+        return authenticator.authenticate(request, config, tools, find, () =>
+          hideUnusedKeys(request, config, catalog),
+        )
       },
     }
   },
@@ -122,10 +124,20 @@ const locationsOf = memoize(({ key_in_header, key_in_query }: KeyConfig) => [
   ...(key_in_query ? [inQuery] : []),
 ])
 
-/** `Authorization` stays, since it may have the token that another plugin has accepted. */
-function hideUnusedKey(request: PluginRequest, config: KeyConfig): void {
-  const names = config.key_names.filter((name) => !isAuthorization(name))
-  if (config.hide_credentials) takeKey(request, names, locationsOf(config), true)
+/** `Authorization` is removed only if it has a stored key, since it may have another plugin's token. */
+function hideUnusedKeys(request: PluginRequest, config: KeyConfig, catalog: View): unknown {
+  if (!config.hide_credentials) return undefined
+  for (const name of config.key_names.filter((one) => !isAuthorization(one))) {
+    const key = takeKey(request, [name], locationsOf(config), true)
+    // `Referer` can have the key of the login.
+    if (key === undefined && config.key_in_query) inQuery.remove(request, name)
+  }
+  const [value] = readsAuthorization(config) ? inHeaders.values(request, 'authorization') : []
+  if (!value) return undefined
+  return andThen(
+    findCredential(catalog, value, bearer.exec(value)?.[1]),
+    (found) => typeof found !== 'string' && takeKey(request, ['authorization'], [inHeaders], true),
+  )
 }
 
 function findKey(request: PluginRequest, config: KeyConfig): Key | undefined | Promise<Key | undefined> {

@@ -2,8 +2,8 @@
 
 import { decodeHeader } from '../../../base/http/header-text.ts'
 import type { PluginRequest } from '../../api/request.ts'
-import { credentialValues, noteHidden, withhold } from '../../kit/auth/hidden-credentials.ts'
-import { queryValues, withoutParameter } from '../../kit/query.ts'
+import { credentialValues, noteHidden, removeParameter, withhold } from '../../kit/auth/hidden-credentials.ts'
+import { queryValues } from '../../kit/query.ts'
 
 export interface KeyLocation {
   readonly kind: 'query' | 'header' | 'body'
@@ -15,9 +15,7 @@ export interface KeyLocation {
 export const inQuery: KeyLocation = {
   kind: 'query',
   values: ({ query }, name) => queryValues(query, name),
-  remove(request, name) {
-    request.query = withoutParameter(request.query, name)
-  },
+  remove: removeParameter,
 }
 
 export const inHeaders: KeyLocation = {
@@ -48,15 +46,25 @@ export function takeKey(
     for (const location of locations) {
       const [key, ...others] = location.values(request, name)
       if (!key && others.length === 0) continue
-      if (isHidden) for (const each of locations) hide(request, each, name, key)
+      if (isHidden) hideEverywhere(request, names, locations, name, key)
       return others.length > 0 ? null : key
     }
   }
   return undefined
 }
 
-function hide(request: PluginRequest, location: KeyLocation, name: string, key: string | undefined): void {
-  if (location.kind !== 'body' && location.values(request, name).includes(key))
-    noteHidden(request, location.kind, name)
-  location.remove(request, name)
+/** Removes `name` with any value, and the other names if they have the same key. */
+function hideEverywhere(
+  request: PluginRequest,
+  names: readonly string[],
+  locations: readonly KeyLocation[],
+  name: string,
+  key: string | undefined,
+): void {
+  for (const each of names)
+    for (const location of locations) {
+      const hasKey = location.values(request, each).includes(key)
+      if (hasKey && location.kind !== 'body') noteHidden(request, location.kind, each)
+      if (hasKey || each === name) location.remove(request, each)
+    }
 }

@@ -35,7 +35,7 @@ import { oauth2AuthorizationCodes } from './oauth2-authorization-codes.ts'
 import { oauth2Credentials } from './oauth2-credentials.ts'
 import { oauth2Config } from './oauth2-fields.ts'
 import { oauth2Tokens } from './oauth2-tokens.ts'
-import { type PresentedToken, takeHeaderToken, takeTokenFromHead } from './presented-token.ts'
+import { type PresentedToken, takeHeaderToken, tokensInHead } from './presented-token.ts'
 import { oauthError, oauthErrors } from './responses.ts'
 
 const clients = tableOf(oauth2Credentials)
@@ -149,7 +149,13 @@ function authenticate(authenticator: Authenticator, access: Access): undefined |
   const { request, config, catalog } = access
   for (const name of grantClaims.upstream_headers_names) request.headers.remove(name)
   if (config.anonymous !== null && sessionClaims.get(request)) return continueSession(access)
-  const identified = authenticator.authenticate(request, config, { catalog }, () => findClient(access))
+  const identified = authenticator.authenticate(
+    request,
+    config,
+    { catalog },
+    () => findClient(access),
+    () => hideUnusedTokens(access),
+  )
   return andThen(identified, () => setGrantHeaders(access))
 }
 
@@ -157,19 +163,26 @@ function authenticate(authenticator: Authenticator, access: Access): undefined |
 function continueSession(access: Access): undefined | Promise<undefined> {
   const { request, config } = access
   // A body is not buffered only to look for a token.
-  const presented = takeTokenFromHead(
-    request,
-    config.auth_header_name ?? 'authorization',
-    config.hide_credentials && !request.verifiedJwt,
-  )
-  const client = andThen(findToken(presented, access), (found) =>
-    found instanceof Denial ? found : acceptToken(found, access),
-  )
+  const [presented] = tokensInHead(request, config.auth_header_name ?? 'authorization')[0] ?? []
+  const token = andThen(hideUnusedTokens(access), () => findToken(presented, access))
+  const client = andThen(token, (found) => (found instanceof Denial ? found : acceptToken(found, access)))
   return andThen(client, (found) => {
     if (!(found instanceof Denial) && found.consumer === request.consumer?.id) return setGrantHeaders(access)
     if (config.global_credentials) restoreClaimHeaders(request, grantClaims, claimSourceOf(null))
     return restoreClaimHeaders(request, grantClaims, claimSourceOf(request.service?.id))
   })
+}
+
+/** Only stored tokens are removed, since the header may have a JWT that the service needs. */
+function hideUnusedTokens({ request, config, catalog }: Access): unknown {
+  if (!config.hide_credentials) return undefined
+  return tokensInHead(request, config.auth_header_name ?? 'authorization').reduce<unknown>(
+    (earlier, [token, hide]) =>
+      andThen(earlier, () =>
+        andThen(catalog.one(tokens, byAccessToken, token), (stored) => stored && hide()),
+      ),
+    undefined,
+  )
 }
 
 function findClient(access: Access): Found {
