@@ -68,6 +68,7 @@ export class LoggedRoutes {
    * conditions. Returns undefined if the client's original request may match differently than the record.
    */
   counterpartsOf(logged: LoggedRequest, route: JsonObject): readonly Row[] | undefined {
+    if (String(route.expression).includes(redacted)) return undefined
     const request = attributesOf(logged)
     const { candidates, counterparts } = this.#lookUp(route)
     if (!request || !candidates.some((candidate) => unmetAttributes(candidate, request).length === 0))

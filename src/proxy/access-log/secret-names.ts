@@ -18,9 +18,9 @@ export interface ConfiguredPlugin {
 
 /** These patterns match names from `normalizeName`. `key` is no ending, because of `Idempotency-Key`. */
 const secretWords =
-  /^x?(?:key|auth|authentication|pwd|sig|(?:device)?code|codeverifier|samlresponse|amznoidcdata)$/
+  /^x?(?:key|authentication|pwd|pass|credentials|session|sig|(?:device)?code|codeverifier|samlresponse|amznoidcdata)$/
 const secretEndings =
-  /(?:token|tokenhint|jwt|secret|passw(?:or)?d|authorization|assertion|signature|sess(?:ion)?id|(?:api|app|auth|access|secret|private|provision|subscription|functions)key)(?:bin|confirm(?:ation)?|\d*)$/
+  /(?:token|tokenhint|jwt|secret|pass(?:wd|word|phrase)|auth(?:orization)?(?:code)?|assertion|signature|sess(?:ion)?id|(?:api|app|application|admin|auth|access|client|master|secret|session|private|provision|subscription|functions)key)(?:bin|confirm(?:ation)?|v?\d+)?$/
 
 /** Standard headers that forward-auth passes on, or that request-transformer sets, beside credentials. */
 const neverSecret =
@@ -114,7 +114,9 @@ export class SecretNames {
    */
   maskUrl(url: string, isAll = false): string {
     if (!/[=@%]/.test(url)) return url
-    const text = url.includes('@') ? url.replace(/((?:^|=)[a-z]+:\/\/)[^/?#]*@/gi, `$1${redacted}@`) : url
+    const text = /@|%40/.test(url)
+      ? url.replace(login, `$1${redacted}`).replace(encodedLogin, `$1${redacted}`)
+      : url
     let masked = ''
     let copied = 0
     let pathEnd: number | undefined
@@ -152,8 +154,7 @@ export class SecretNames {
     let kind: Kind = urlHeaders.test(name) ? 'url' : 'plain'
     if (name === 'sec-websocket-protocol') kind = 'protocols'
     else if (this.has(decodeParameter(name))) kind = 'secret'
-    else if (/^(?:x-.*)?(?:set-)?cookie$/.test(name))
-      kind = name.endsWith('set-cookie') ? 'set-cookie' : 'cookie'
+    else if (/(?:^|-)cookie$/.test(name)) kind = name.endsWith('set-cookie') ? 'set-cookie' : 'cookie'
     if (this.#kinds.size >= cachedNamesMax) this.#kinds.clear()
     if (name.length <= cachedCharsMax) this.#kinds.set(name, kind)
     return kind
@@ -189,6 +190,9 @@ function credentialNamesOf(plugin: ShippedPlugin | undefined, config: JsonObject
   const declared = plugin?.[traitsKey]?.credentialNames?.(config) ?? []
   return stringsIn([declared, namingFields.map((field) => config[field] ?? [])])
 }
+
+const login = /((?:^|=)[\w+%]+:\/\/)[^/?#]*(?=@)/g
+const encodedLogin = /(%3A%2F%2F)(?:(?!%2F|%3F)[^&/?#])*(?=%40)/gi
 
 /** Matches an encoded `?name=`, also after `&`, `;` or `#`. Each deeper level has `%25` for `%`. */
 const encodedName =

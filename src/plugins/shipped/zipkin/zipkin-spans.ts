@@ -55,7 +55,9 @@ export function zipkinSpans(traced: Traced, ids: RandomIds): object[] {
 function nameOf({ request, config }: Traced): string {
   if (!request) return 'stream'
   const { method } = request.incoming
-  return config.http_span_name === 'method' ? method : `${method} ${shortened(clientUrl(request).path)}`
+  return config.http_span_name === 'method'
+    ? method
+    : `${method} ${shortened(maskedUrl(clientUrl(request).path, request))}`
 }
 
 function requestSpan(traced: Traced, name: string): SpanParts {

@@ -507,6 +507,12 @@ describe('traces', () => {
       expect((await spans(3))[2].tags).include({ a: 'b' })
     })
 
+    it('have no secret path parameter in their names', async () => {
+      await addZipkin({ http_span_name: 'method_path' })
+      await send('/orders;jsessionid=secret')
+      expect((await spans(3))[2].name).equal('GET /orders;jsessionid=REDACTED')
+    })
+
     it("have only the beginning of a client's long path and of its tags, which are UTF-8", async () => {
       await addZipkin({ http_span_name: 'method_path' })
       const long = 'a'.repeat(3000)

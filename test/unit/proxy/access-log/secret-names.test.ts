@@ -21,6 +21,8 @@ describe('the secret parameters of a logged URL', () => {
       ),
     'login forms':
       'user=ann&password=X&passwd=X&pwd=X&password2=X&password_confirmation=X&apikey[0]=X&SAMLResponse=X',
+    'other ordinary names':
+      'pass=X&passphrase=X&credentials=X&session=X&authCode=X&authorization_code=X&author=a',
     'common APIs':
       'x-api-key=X&auth=X&authorization=X&authToken=X&api_token=X&private_token=X&secret=X&api_secret=X',
   }))
@@ -39,6 +41,7 @@ describe('the secret parameters of a logged URL', () => {
   })
 
   it('include the credentials of an absolute URL, but no other text with an @', () => {
+    expectMasked('/?next=https%3A%2F%2FX%40a.test%2Fb%40c&db=mongodb%2Bsrv://X@a.test&to=a%40b')
     for (const url of ['HTTPS://X@a.test/b@c', 'https://a.test/b@c', '/to/https://b@c']) expectMasked(url)
   })
 
@@ -56,6 +59,11 @@ describe('the secret parameters of a logged URL', () => {
       ['x-amz-security-token', 'a', 'X'],
       ['x-original-uri', '/?a=1&key=2', '/?a=1&key=X'],
       ['x-api-key-bin', 'a', 'X'],
+      ['x-api-key-v2', 'a', 'X'],
+      ['x-admin-key', 'a', 'X'],
+      ['x-user-auth', 'a', 'X'],
+      ['grpc-metadata-cookie', 'a=1', 'a=X'],
+      ['access-control-allow-credentials', 'true'],
       ['x-forwarded-cookie', 'a=1', 'a=X'],
       ['sec-websocket-protocol', 'access_token, a', 'X'],
       ['sec-websocket-protocol', 'graphql-transport-ws'],
