@@ -22,14 +22,9 @@ import { type ProxyConfig, providersOf } from './proxy-fields.ts'
  */
 const payloadBytesMax = 256 * 1024
 
-const privateHeaders = [
-  'set-cookie',
-  'alt-svc',
-  'strict-transport-security',
-  'openai-organization',
-  'openai-project',
-  'anthropic-organization-id',
-]
+const siteHeaders = ['set-cookie', 'alt-svc', 'strict-transport-security']
+/** Errors repeat their values. */
+const accountHeaders = ['openai-organization', 'openai-project', 'anthropic-organization-id']
 
 export class ModelExchange {
   readonly meter: UsageMeter
@@ -55,7 +50,7 @@ export class ModelExchange {
     this.meter.hasStatistics = config.logging.log_statistics
     this.meter.mayRequestUsage = config.include_usage
     request.observeResponse({
-      onHead: (_status, headers) => this.#cleanHead(headers),
+      onHead: (status, headers) => this.#cleanHead(status, headers),
       onData() {},
       onEnd() {},
     })
@@ -113,9 +108,11 @@ export class ModelExchange {
    * Redacts keys, and drops the headers that concern the provider's own site or identify the account.
    * Plugins run later, so their cookies stay.
    */
-  #cleanHead(headers: PluginResponse['headers']): void {
-    for (const name of privateHeaders) headers.remove(name)
+  #cleanHead(status: number, headers: PluginResponse['headers']): void {
+    const account = accountHeaders.flatMap((name) => headers.all(name))
+    for (const name of [...siteHeaders, ...accountHeaders]) headers.remove(name)
     this.#keys.cleanHeaders(headers)
+    if (status >= 300) this.#keys.add(account)
   }
 
   addTo(record: LogRecord, pluginId: string): void {

@@ -26,12 +26,12 @@ export function responseOf(result: HttpResult, config: LambdaConfig, memory: Par
   const { status, body } = result
   const headers: HttpResult['headers'] = { ...result.headers, 'x-amz-log-result': undefined }
   if (config.is_proxy_integration) return proxyIntegrationResponse({ status, headers, body }, memory)
-  const isUnhandled = headers['x-amz-function-error']?.[0] === 'Unhandled'
+  const error = headers['x-amz-function-error']?.[0]
   // Lambda reports an exception with status 200, and with the stack trace as the body.
-  if (isUnhandled && config.unhandled_status === null) throw new Refusal(502, 'The function has failed')
+  if (error && config.unhandled_status === null) throw new Refusal(502, 'The function has failed')
   const isJson = isJsonType(headers['content-type']?.[0] ?? '')
   return {
-    status: isUnhandled ? (config.unhandled_status ?? status) : status,
+    status: error === 'Unhandled' ? (config.unhandled_status ?? status) : status,
     headers,
     body: isJson ? (decodeJsonString(body) ?? applyEmptyArraysMode(body, config, memory)) : body,
   }

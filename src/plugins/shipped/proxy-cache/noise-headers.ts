@@ -3,11 +3,11 @@
 
 const patterns = [
   // Request ids and timestamps
-  '(?:x-)?(?:kong-|amzn-|ms-client-)?(?:request|correlation|unique)-?id',
+  '(?:x-)?(?:kong-|amzn-|ms-client-)?(?:request|correlation)-?id|x-unique-id',
   'x-(?:request|queue)-start|x-timer|x-varnish|postman-token|idempotency-key',
   // Tracing
   'traceparent|tracestate|b3|x-b3-.*|uber-trace-id|ot-tracer-.*|x-datadog-.*|x-instana-.',
-  'x-amzn-trace-id|x-cloud-trace-context|sentry-trace|newrelic|request-context',
+  'x-amzn-trace-id|x-cloud-trace-context|sentry-trace|newrelic',
   // Load balancers and CDNs
   'x-(?:original-)?forwarded-for|x-(?:real|client)-ip|true-client-ip|via|cdn-loop|x-amz-cf-id|x-azure-ref',
   'cf-(?:ray|connecting-ip(?:v6)?|ipcountry|visitor)',

@@ -422,7 +422,11 @@ describe('ai-proxy @slow', () => {
     async function requireKey(): Promise<void> {
       const { setup } = at.plugin
       setup.addKey(setup.addConsumer('team'), 'client-key')
-      await setup.add('key-auth', { key_names: ['token', 'authorization'], key_in_body: true, hide_credentials: false })
+      await setup.add('key-auth', {
+        key_names: ['token', 'authorization'],
+        key_in_body: true,
+        hide_credentials: false,
+      })
     }
 
     for (const [place, authWith] of Object.entries(places))
@@ -452,6 +456,15 @@ describe('ai-proxy @slow', () => {
         expect(JSON.stringify(at.first.asked)).not.include('two')
         expect(JSON.stringify(at.second.asked).match(/sk-secret[^"]*/g)).deep.equal(['sk-secret/two'])
       })
+
+    it("so that an error does not name the provider's account", async () => {
+      await withFallback()
+      at.first.reply = at.second.reply = (response) =>
+        void response
+          .writeHead(429, { 'OpenAI-Organization': 'org-1234567890' })
+          .end('limit of org-1234567890')
+      expect((await at.post(chat)).body).equal('limit of REDACTED')
+    })
 
     it('so that only the first provider gets the headers of request-transformer and of an account', async () => {
       await requireKey()
