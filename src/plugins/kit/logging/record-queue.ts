@@ -6,6 +6,7 @@ import type { LogFields } from '../../../base/logs/logger.ts'
 import { Throttle } from '../../../base/throttle.ts'
 import type { NodeHost } from '../../api/node-host.ts'
 import { FailureLog } from '../failure-log.ts'
+import { SendWindow } from './send-window.ts'
 
 /** Queued text while a receiver is slow or unreachable: about 10,000 records. Further records are dropped. */
 const charsKeptByDefault = 16 * 1024 * 1024
@@ -28,7 +29,7 @@ const inOrderFraction = 0.1
 const closeWithinMs = 5000
 
 /**
- * Time in which `close` keeps trying a receiver that fails, if the queue retries. It is part of
+ * Time in which `close` keeps trying a receiver after its last success, if the queue retries. It is part of
  * `closeWithinMs`.
  */
 const retryAtCloseMs = 1000
@@ -131,6 +132,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
   readonly #policy: QueuePolicy | undefined
   readonly #waiting: Throttle
   readonly #unregisterBacklog: (() => void) | undefined
+  readonly #window = new SendWindow()
   #queued: Item[] = []
   /** Text queued and being sent. */
   #chars = 0
@@ -150,6 +152,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
   #inOrderUntil: number | undefined
   #usedAt = 0
   #closing: PromiseWithResolvers<void> | undefined
+  #closeBy = 0
 
   constructor(sender: RecordSender<Item>, host: NodeHost) {
     const { charsKept = charsKeptByDefault, policy } = sender
@@ -213,8 +216,8 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
     this.#closing ??= Promise.withResolvers()
     this.#pause?.cancel()
     this.#pause = undefined
-    this.#pauses = 0
-    this.#retryUntil = clock.monotonic() + retryAtCloseMs
+    this.#closeBy = clock.monotonic() + closeWithinMs
+    this.#endRetries()
     const late = clock.after(closeWithinMs, () => {
       this.#closeReplaced()
       this.#sender.close()
@@ -261,14 +264,19 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
 
   #dispatch(): void {
     if (this.#sending === 0) this.#closeReplaced()
-    const concurrency = this.#isAccepting && !this.#keepsOrder() ? this.#sender.concurrency : 1
+    const concurrency = this.#isAccepting ? this.#concurrency() : 1
     while (!this.#pause && this.#sending < concurrency && this.#isBatchDue()) void this.#send(this.#take())
     if (this.#sending === 0 && this.#queued.length === 0) this.#closing?.resolve()
   }
 
-  #keepsOrder(): boolean {
+  #concurrency(): number {
     const policy = this.#policy
-    if (!policy || policy.isConcurrent || this.#sender.concurrency === 1) return false
+    if (!policy || policy.isConcurrent || this.#sender.concurrency === 1) return this.#sender.concurrency
+    if (this.#keepsOrder(policy)) this.#window.reset()
+    return this.#window.size
+  }
+
+  #keepsOrder(policy: QueuePolicy): boolean {
     if (this.waiting < policy.batch) {
       this.#inOrderUntil = undefined
       return true
@@ -307,9 +315,11 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
   }
 
   async #send(records: Item[]): Promise<void> {
-    this.#sending++
+    const { clock } = this.#host
+    const [isAlone, startedAt] = [this.#sending++ === 0, clock.monotonic()]
     try {
       await this.#sender.send(records)
+      this.#window.onSuccess(clock.monotonic() - startedAt, isAlone, this.#sender.concurrency)
       this.#onSuccess()
       this.#release(records)
     } catch (error) {
@@ -330,13 +340,15 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
 
   #endRetries(): void {
     this.#pauses = 0
-    if (!this.#closing) this.#retryUntil = undefined
+    const closingUntil = Math.min(this.#host.clock.monotonic() + retryAtCloseMs, this.#closeBy)
+    this.#retryUntil = this.#closing ? closingUntil : undefined
   }
 
   #onFailure(records: Item[], error: unknown): void {
     // A single failure between successes needs no pause.
     const isFailing = this.#policy || error instanceof NotSent || !this.#isAccepting
     this.#isAccepting = false
+    this.#window.reset()
     this.#failure = error
     if (this.#canRetry(error)) {
       this.#queued = [...records, ...this.#queued]

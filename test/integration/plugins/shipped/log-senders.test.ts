@@ -45,19 +45,19 @@ for (const name of ['http-log', 'zipkin'])
       await until(() => open.length === nextCount)
     }
 
-    it('gets one request at a time, and 32 once a backlog is a second old', async () => {
-      await logRequests(40)
+    it('gets one request at a time, and up to 32 once a backlog is a second old', async () => {
+      await logRequests(80)
       await respond(200, 1)
       clock.advance(999)
       await respond(200, 1)
       expect(receiver.requests).equal(3)
       clock.advance(1)
-      await respond(200, 32)
+      for (let count = 2; count <= 33; count++) await respond(200, Math.min(count, 32))
     })
 
-    it('gets 32 requests at once before the queue is full', async () => {
+    it('gets several requests at once before the queue is full', async () => {
       await logRequests(40, { queue: { max_entries: 100 } })
-      await respond(200, 32)
+      await respond(200, 2)
     })
 
     for (const status of [400, 413, 422])

@@ -287,6 +287,32 @@ describe('RecordQueue', () => {
       expect(dropped()).deep.equal([])
     })
 
+    it('lets few sends wait at a receiver that handles one at a time', async () => {
+      start({ lanes: 32, policy: { ...policy, recordsMax: 10_000 } })
+      append(...Array<string>(200).fill('a'))
+      let underWayMax = 0
+      while (carrier.underWay > 0) {
+        underWayMax = Math.max(underWayMax, carrier.underWay)
+        clock.advance(100)
+        await carrier.settle()
+      }
+      expect(underWayMax).within(2, 10)
+    })
+
+    it('survives a single failure late in the flush at its close', async () => {
+      start({ policy: { ...policy, recordsMax: 10 } })
+      append('a', 'b', 'c')
+      const closed = queue.close()
+      clock.advance(2000)
+      await carrier.settle()
+      await carrier.settle(new Rejected('503'))
+      clock.advance(900)
+      await carrier.settle()
+      await carrier.settle()
+      await closed
+      expect(carrier.carried.flat()).deep.equal(['a', 'b', 'b', 'c'])
+    })
+
     it('makes space for new records by dropping the oldest, and logs the name of the setting', async () => {
       start({ policy: { ...policy, recordsMax: 3 } })
       append('a', 'b', 'c', 'd', 'e')
