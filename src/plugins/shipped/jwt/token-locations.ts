@@ -58,19 +58,13 @@ function takeCookie(headers: PluginHeaders, name: string): string | undefined {
   const lines = headers.all('Cookie')
   const value = cookieInAnyCase(lines, name)
   const pairs = cookiePairs(lines)
-  // Python also starts a new cookie after a space or a comma.
   const isKept = (part: string) => (cookieInAnyCase([part], name) ?? value) === value
   const kept = pairs.filter(
-    (pair) =>
-      isKept(pair) &&
-      pair
-        .split(/[\s,]+/)
-        .join(' ')
-        .replace(/ ?= ?/g, '=')
-        .split(' ')
-        .slice(1)
-        .every(isKept),
+    (pair) => isKept(pair) && pair.matchAll(innerCookie).every(([, key, text]) => isKept(`${key}=${text}`)),
   )
   if (kept.length < pairs.length) headers.set('Cookie', kept.join('; '))
   return value
 }
+
+/** Python also starts a new cookie after a space or a comma. */
+const innerCookie = /[\s,](?=([^\s,=]+)\s*=\s*([^\s,]*))/g

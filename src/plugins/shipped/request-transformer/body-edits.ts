@@ -10,7 +10,7 @@ import { resemblesJsonObject } from '../../kit/editing/json-members.ts'
 import { isJsonSequence } from '../../kit/editing/json-type.ts'
 import { boundaryOf, Multipart } from '../../kit/editing/multipart.ts'
 import { type BodyReader, bodyReader, type NamedValues, readerFor } from '../../kit/editing/named-values.ts'
-import { editAllSpellings } from './other-spellings.ts'
+import { editAllSpellings, isHiddenInForm } from './other-spellings.ts'
 
 export function editBody(request: PluginRequest, edits: Edits): undefined | Promise<undefined> {
   if (isEmpty(edits)) return undefined
@@ -118,12 +118,16 @@ function hasHiddenFormField(request: PluginRequest, body: Buffer, edits: Edits):
 }
 
 /** Rack reads these types as forms, and names a part by its `name` or its `Content-ID`. */
-function hasHiddenPart(body: Buffer, { remove, rename, replace }: Edits): boolean {
-  const hidden = new Set([...remove, ...[...rename, ...replace].map(([name]) => name)])
+function hasHiddenPart(body: Buffer, edits: Edits): boolean {
+  const renamed = edits.rename.map(([name]) => name)
   const heads = body.toString().match(/content-(?:disposition|id):.*?(?:\r\n\r\n|$)/gis) ?? []
   const text = heads.join('').replaceAll('\\', '')
-  const names = text.matchAll(/(?:\bname=|content-id:)[\s"[\]]*([^\s"[\];,]*)/gi)
-  return names.some(([, name = '']) => hidden.has(name))
+  // The lookahead keeps one name from consuming the next.
+  const names = text.matchAll(/(?:\bname=|content-id:)(?=[\s"[\]]*([^\s";,]{0,1024}))/gi)
+  return names.some(
+    ([, name = ''], index) =>
+      index > 2 * fieldsMax || isHiddenInForm(name, edits) || renamed.includes(name.replace(/[[\]].*/, '')),
+  )
 }
 
 /** Tomcat's limit; Rack, PHP and Django accept fewer. Each name is compared in several spellings. */

@@ -22,6 +22,10 @@ export function editAllSpellings(values: NamedValues, edits: Edits): void {
   edit(values, edits)
 }
 
+export function isHiddenInForm(spelling: string, edits: Edits): boolean {
+  return spellingsOf(edits).inForm(spelling) !== undefined
+}
+
 /** Rack 2 and older versions of Go and Python split a query at semicolons too. */
 export function escapeSemicolons(query: string | undefined, edits: Edits): string | undefined {
   const { inForm } = spellingsOf(edits)

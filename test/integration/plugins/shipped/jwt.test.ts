@@ -185,7 +185,9 @@ describe('jwt for a route', () => {
     expect(await outcome(headers, `/?jwt=${other}`)).deep.equal(several)
     for (const start of ['a=1;jwt=', 'JWT=;', 'jwt%00;='])
       expect(await outcome(headers, `/?${start}${other}`), start).deep.equal(several)
-    expect(await outcome({ cookie: `tok=${good}; a=1 tok = ${other}; b=1 2` })).equal('bob')
+    expect(await outcome({ cookie: `tok=${good}; a=1 tok = ${other}; c=YQ== tok=${other}; b=1 2` })).equal(
+      'bob',
+    )
     expect(upstream.seen.at(-1)?.headers.cookie).equal(`tok=${good}; b=1 2`)
   })
 

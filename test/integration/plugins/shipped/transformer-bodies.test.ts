@@ -137,10 +137,20 @@ describe('request-transformer with a rule that hides a field', () => {
     const part = (head: string, content: string) => `--x\r\n${head}\r\n\r\n${content}\r\n--x--\r\n`
     const field = part('Content-Disposition: form-data; name="admin"', '1')
     expect(await post(typed('multipart/related; boundary=x; type="application/json"'), field)).equal(400)
+    const afterEmptyName = part('Content-Disposition: inline; x-name=\r\nContent-ID: admin', '1')
+    expect(await post(typed('multipart/mixed; boundary=x'), afterEmptyName)).equal(400)
     const xml = part('Content-ID: <root>', '<user name="admin"/>')
     expect(await post(typed('multipart/related; boundary=x'), xml)).equal(xml)
     const dump = part('Content-Disposition: form-data; name="dump"', '\n--'.repeat(10_200))
     expect(await post(typed('multipart/form-data; boundary=x'), dump)).equal(dump)
+  })
+
+  it('finds a nested name in a part of any multipart type', async () => {
+    await plugin.configure({ remove: { body: ['user[role]'] } })
+    const send = (name: string) =>
+      post(typed('multipart/mixed; boundary=x'), `--x\r\nContent-ID: ${name}\r\n\r\n1\r\n--x--\r\n`)
+    expect(await send('user[role]')).equal(400)
+    expect(await send('user[name]')).include('user[name]')
   })
 
   it('finds a name behind any padding, and keeps a longer name', async () => {
