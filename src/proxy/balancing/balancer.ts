@@ -273,8 +273,9 @@ export class Balancer {
     if (isServed(status, outcome)) this.onServed(address, startedAt)
     else this.onUnserved(address, startedAt)
     if (outcome) return this.report(address, outcome, isAlreadyCounted)
-    if (status >= 500)
-      this.#notifyMainThread(address, { outcome: statusFailure(status), hasHealthChanged: false })
+    // An unlisted good status, such as 101, ends a run of failures, but cannot make an address healthy.
+    if (status < 500) address.state.report('success', 0)
+    else this.#notifyMainThread(address, { outcome: statusFailure(status), hasHealthChanged: false })
     return false
   }
 

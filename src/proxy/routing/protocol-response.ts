@@ -11,10 +11,13 @@ import { splitHost } from './router/request-attributes.ts'
 import type { Protocol } from './router/route.ts'
 import { isForGrpc, type Route } from './router/route.ts'
 
+/** gRPC-Web is plain HTTP, also over HTTP/2. */
+const nativeGrpcType = /^application\/grpc(?:$|[+;])/i
+
 export function protocolOf(request: RoutedRequest, peerTrust: PeerTrust): Protocol {
   const { httpVersion, headers } = request.incoming
   const scheme = schemeOf(request, peerTrust)
-  if (httpVersion !== http2Version || !isGrpcType(headers.get('content-type'))) return scheme
+  if (httpVersion !== http2Version || !nativeGrpcType.test(headers.get('content-type') ?? '')) return scheme
   return scheme === 'https' ? 'grpcs' : 'grpc'
 }
 

@@ -122,6 +122,16 @@ describe('Balancer', () => {
     for (const balancer of upstream.balancers) expect(balancer.choose([])?.id).to.equal(1)
   })
 
+  it('counts only consecutive failures, also between good statuses that are in neither list', () => {
+    const upstream = new SharedUpstream(even(1), { healthchecks: { passive: passiveChecks(2) } }, 1)
+    const [balancer] = upstream.balancers
+    const target = balancer?.choose([]) as TargetAddress
+    for (const status of [503, 101, 503, 404, 503]) balancer?.onStatus(target, status)
+    expect(upstream.changes).to.deep.equal([])
+    for (const status of [503, 101, 101]) balancer?.onStatus(target, status)
+    expect(upstream.changes).to.deep.equal(['10.0.0.0 down'])
+  })
+
   describe('consistent hashing', () => {
     const values = Array.from({ length: 2000 }, (_, i) => `client ${i}`)
     const mapOf = (balancer: Balancer) => values.map((value) => balancer.choose([], value)?.address)
