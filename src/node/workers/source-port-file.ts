@@ -77,10 +77,10 @@ export class SourcePortFile {
     const [time = 0] = saved
     const ageMs = Math.max(0, clock.now() - Math.abs(time))
     const { reservations } = this.table
-    // 0.10.0 saved only ports and times. Owner 0 reserves such a port for all targets.
+    // 0.10.0 saved only ports and times.
     const [length, scale] = time > 0 ? [2, reservationFields.count] : [4, 1]
     for (let i = 1; i + length <= saved.length; i += length) {
-      const [savedSlot = 0, savedMs = 0, timeoutMs = 0, owner = 0] = saved.subarray(i, i + length)
+      const [savedSlot = 0, savedMs = 0, timeoutMs = savedMs, owner = 0] = saved.subarray(i, i + length)
       const slot = savedSlot * scale
       const leftMs = savedMs - ageMs
       const isSlot = slot % reservationFields.count === 0 && slot in reservations

@@ -26,7 +26,8 @@ const rowCount = 32
 
 /**
  * The numbers of one reservation: when it ends on the monotonic clock, the session timeout that this end
- * includes, and its owner, which combines the hashes of the target and the service. 0 is any target.
+ * includes, and its owner, which combines the hashes of the target and the service. Stored by 0.10.0, a
+ * reservation has no owner, and its row is the hash of its target.
  */
 export const reservationFields = { freeAt: 0, timeoutMs: 1, owner: 2, count: 3 } as const
 
@@ -99,7 +100,7 @@ export class SourcePorts {
     const [targetKey, serviceKey] = [xxHash(formatAddress(target)) >>> 0, serviceKeyOf(serviceId)]
     for (let tries = 1; clock.monotonic() >= (this.#pausedUntil.get(targetKey) ?? 0); tries++) {
       const socket = await connectUdp(target, bufferBytes)
-      const slot = this.#findSlot(socket.address().port, targetKey)
+      const slot = this.#findSlot(socket.address().port, targetKey, serviceKey)
       if (slot !== undefined) {
         this.#pausedUntil.delete(targetKey)
         this.#reservations.set([0, 0, targetKey * serviceKeys + serviceKey], slot)
@@ -124,14 +125,15 @@ export class SourcePorts {
   }
 
   /** Returns the port's first free slot, unless the port is reserved for this target. */
-  #findSlot(port: number, targetKey: number): number | undefined {
+  #findSlot(port: number, targetKey: number, serviceKey: number): number | undefined {
     const now = this.#options.clock.monotonic()
     let free: number | undefined
     for (let row = 0; row < rowCount; row++) {
       const slot = (row * portCount + port) * reservationFields.count
-      const owner = this.#reservations[slot + reservationFields.owner] as number
+      const assumedOwner = row === targetKey % rowCount ? targetKey * serviceKeys + serviceKey : 0
+      const owner = this.#reservations[slot + reservationFields.owner] || assumedOwner
       if (!this.#isReserved(slot, owner % serviceKeys, now)) free ??= slot
-      else if (owner === 0 || Math.floor(owner / serviceKeys) === targetKey) return undefined
+      else if (Math.floor(owner / serviceKeys) === targetKey) return undefined
     }
     return free
   }

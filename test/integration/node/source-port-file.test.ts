@@ -45,9 +45,9 @@ describe('the file of reserved UDP source ports', () => {
     expect(await runNode()).to.deep.equal(second)
   })
 
-  it('opens a file of 0.10.0, and reserves its ports for all targets', async () => {
+  it('opens a file of 0.10.0, and keeps its reservations', async () => {
     clock.advance(1_000_000)
     await writeFile(join(dir, 'udp-ports'), Float64Array.of(clock.now(), 1, 9000))
-    expect(await runNode()).to.deep.equal([0, 0, 0, clock.monotonic() + 9000, 0, 0, 0, 0, 0])
+    expect(await runNode()).to.deep.equal([0, 0, 0, clock.monotonic() + 9000, 9000, 0, 0, 0, 0])
   })
 })

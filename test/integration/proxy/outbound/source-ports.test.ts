@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { xxHash } from '../../../../src/base/xx-hash.ts'
 import {
   createSourcePortTable,
   lateReplyMs,
@@ -51,6 +52,19 @@ describe('the source ports of UDP sessions, when a busy service has reserved all
     expect(await canOpen(9200, 'busy')).to.equal(false)
     clock.advance(500)
     expect([await canOpen(9200, 'busy'), await canOpen(9200, 'other')]).to.deep.equal([true, true])
+  })
+
+  it('concern only their own row and the current timeout, if 0.10.0 has stored them', async () => {
+    const rowOf = (port: number) => (xxHash(`127.0.0.1:${port}`) >>> 0) % 32
+    const { count } = reservationFields
+    table.reservations.fill(0, 0, 2 ** 16 * count)
+    for (let port = 0; port < 2 ** 16; port++)
+      table.reservations.set([clock.monotonic() + hourMs, hourMs, 0], (rowOf(9200) * 2 ** 16 + port) * count)
+    for (let port = 9200; port < 9210; port++)
+      expect(await canOpen(port, 'busy'), `${port}`).to.equal(rowOf(port) !== rowOf(9200))
+    busyTimeoutMs = 2000
+    clock.advance(2000)
+    expect(await canOpen(9200, 'busy')).to.equal(true)
   })
 
   it('record the shortage for a minute', async () => {
