@@ -19,7 +19,7 @@ import { readListenerSetup } from './steps/node-setup.ts'
 import { openProxy } from './steps/proxy.ts'
 import { statusSourcesOf } from './steps/readiness.ts'
 import { Reloader } from './steps/reloader.ts'
-import { shutDown } from './steps/shutdown.ts'
+import { enforceTimeout, shutDown } from './steps/shutdown.ts'
 import { openStatusListener } from './steps/status.ts'
 import { launchWorkers } from './steps/workers.ts'
 
@@ -50,6 +50,9 @@ export async function startNode(options: NodeOptions, features: FeatureList): Pr
   node.laterParts.reloader = new Reloader(node)
   lifecycle.begin({
     shutDown: (how, defaultTimeoutMs) => shutDown(node, how, defaultTimeoutMs, node.closeServices),
+    limitQuit(defaultTimeoutMs) {
+      if (node.setup.config.stop_timeout == null) enforceTimeout(node, defaultTimeoutMs, node.closeServices)
+    },
     abortRequests: () => void workers.stop(),
   })
   node.services.logger.scope('node').info('started', { version, listeners: listeners.bound })

@@ -8,6 +8,8 @@ import { StartInterrupted } from '../host/errors.ts'
 /** The ways to stop a node that is serving. */
 export interface ShutdownActions {
   shutDown(how: 'stop' | 'quit', defaultTimeoutMs: number): Promise<void>
+  /** Gives a `quit` that is under way a deadline. */
+  limitQuit(defaultTimeoutMs: number): void
   /** Aborts the requests that a `quit` waits for. */
   abortRequests(): void
 }
@@ -84,6 +86,7 @@ export class NodeLifecycle {
     } else {
       this.drainDelay.end()
       if (how === 'stop') state.shutdown.abortRequests()
+      else state.shutdown.limitQuit(defaultTimeoutMs)
     }
   }
 

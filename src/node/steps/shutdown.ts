@@ -19,7 +19,7 @@ export async function shutDown(
   const logger = node.services.logger.scope('node')
   const timeoutMs = node.setup.config.stop_timeout ?? defaultTimeoutMs
   logger.info('stopping', { how, ...(timeoutMs > 0 && { timeoutMs }) })
-  if (timeoutMs > 0) enforceTimeout(node, timeoutMs, closeServices)
+  enforceTimeout(node, timeoutMs, closeServices)
   if (how === 'quit') await lifecycle.drainDelay.wait(node.setup.config['proxy.drain_delay'], workers, logger)
   // Announced before requests finish, so that other nodes do not report a failure when this one exits.
   const { registration } = node.agent.cluster
@@ -34,11 +34,13 @@ export async function shutDown(
   await lifecycle.resources.release()
 }
 
-function enforceTimeout(
+/** @param timeoutMs  0 means no limit */
+export function enforceTimeout(
   { lifecycle, services }: WithWorkers,
   timeoutMs: number,
   closeServices: () => void,
 ): void {
+  if (timeoutMs === 0) return
   const logger = services.logger.scope('node')
   services.clock.after(timeoutMs, () => {
     logger.warn('stop_timeout has passed: aborting open connections', { timeoutMs })
