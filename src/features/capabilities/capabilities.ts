@@ -29,7 +29,11 @@ export const capabilities = defineFeature(
       }),
       answers: {
         ...(servesTraffic(setup.config) && referenceHandlers(storedVaults, vaultSources)),
-        ...roomQuery.handleWith(({ length }) => changeMemory?.hasRoomFor(length) ?? true),
+        // A node without routes has no traffic to lose, and must not be left without a configuration.
+        ...roomQuery.handleWith(
+          ({ length }) =>
+            !catalog.hasRows(gatewayTables.routes) || (changeMemory?.hasRoomFor(length) ?? true),
+        ),
       },
       async compare() {
         const unableNodes = await findUnableNodes(cluster)
