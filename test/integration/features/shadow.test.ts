@@ -492,7 +492,11 @@ describe('a shadow run in a worker @slow', () => {
   it("leaves the real request's headers and body alone", async () => {
     await apply()
     await shadow(withPlugin('request-transformer', { remove: { headers: ['x-team'], body: ['a'] } }))
-    const { groups } = await compare('POST /orders', [...key, 'X-Team', 'one', 'Content-Type', 'application/json'], '{"a":1}')
+    const { groups } = await compare(
+      'POST /orders',
+      [...key, 'X-Team', 'one', 'Content-Type', 'application/json'],
+      '{"a":1}',
+    )
     const seen = upstream.seen.at(-1)
     expect([seen?.headers['x-team'], seen?.body]).to.deep.equal(['one', '{"a":1}'])
     expect(groups[0]?.differs).to.deep.include({

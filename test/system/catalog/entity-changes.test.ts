@@ -183,7 +183,7 @@ describe('changes of services and routes', () => {
       ]
       for (const { headers } of changes) expect(headers.get('x-troop-applied')).to.equal('2/3')
       const outcome = () => Promise.all([seen(`/a?apikey=${signal}`), seen('/a/x?apikey=one', forwarded)])
-      const latest = [[401], [`/${signal}/x?apikey=one`]]
+      const latest = [[401], [`/${signal}/x`]]
       nodes = group.nodes.slice(0, 2)
       expect(await outcome()).to.deep.equal(latest)
       nodes = group.nodes
