@@ -24,6 +24,7 @@ const rareMembers = Object.values({
   'a shadow run in which a validator rejects requests': ['validation', 'plugin', 'operation', 'rule'],
   'a shadow run with several paths on one route': ['other_examples'],
   'a plugin that validates requests': ['violation', 'operation', 'old_bytes', 'new_bytes'],
+  'a caller without a consumer': ['caller'],
   'a pruned log': ['pruned'],
   'a running activation of a key': ['key', 'done', 'rows'],
   'an undo or a POST /config that reports all that an apply can': ['failed', 'routes'],

@@ -139,7 +139,7 @@ describe('the cluster of `npm start`', () => {
       /(node 3 has exited; .* run\n {2}\(.*start\)\n[\s\S]*node 3: failed, no process[\s\S]*){2}/,
     )
     expect(await type(/remove it from the cluster/)).to.match(/^X-Troop-Applied: 2\/2\r$/m)
-    expect(await type(/bring it back/)).to.include('"url": "/?apikey=secret"')
+    expect(await type(/bring it back/)).to.include('"url": "/"')
     await dev.printed(new RegExp(`node 3: alive, process ${await devPid(home, 3)}, `))
     expect((await type(/clean up after these/)).trim()).to.equal('')
   })

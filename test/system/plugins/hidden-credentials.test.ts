@@ -143,7 +143,8 @@ describe('hidden credentials', () => {
     const rest = 'lower(http.headers.x_team) == "sales"'
     const expression = `http.headers.x_api_key == "secret-\\"key" && ${rest} && http.queries.token ~ r#"secret-"#`
     const send = await routeWith({ 'file-log': { path } }, { expression })
-    await send({ 'x-api-key': 'secret-"key', 'x-team': 'Sales' }, '?token=secret-token')
+    const headers = { 'x-api-key': 'secret-"key', 'x-team': 'Sales' }
+    expect((await send(headers, '?token=secret-token')).status).to.equal(200)
     await eventually(async () => {
       const text = await readFile(path, 'utf8')
       expect(JSON.parse(text).route.expression).to.include(rest)

@@ -39,11 +39,11 @@ export function findCredential(
     // Some clients send the same credential in both headers.
     if (at === 0) withhold(request, 'authorization', (value) => values.includes(value))
   }
-  if (!request.headers.has(name)) noteHidden(request, 'header', name)
   const found = values.length === 1 ? verify(values[0] as string) : null
   return andThen(found, (credential) => {
-    if (credential === false) return null
-    return credential ?? findCredential(request, isHidden, verify, at + 1) ?? null
+    if (credential === null) return findCredential(request, isHidden, verify, at + 1) ?? null
+    if (!request.headers.has(name)) noteHidden(request, 'header', name)
+    return credential || null
   })
 }
 

@@ -169,7 +169,7 @@ export async function tryRequiredHeaders(setup: Setup): Promise<string[]> {
     for (const [number, { sample, name, passes }] of logins.entries()) {
       const { response } = await send(setup, number, sample, {
         protocol,
-        headers: passes ? {} : { [name]: 'any' },
+        headers: passes ? {} : { [name]: 'Basic any' },
       })
       if (response.status !== (passes ? 200 : 400))
         violations.push(`${sample.name} with a required ${name} over ${protocol} returned ${response.status}`)
