@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { eventually } from '../../support/wait.ts'
+import { retryUntil } from '../../support/wait.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { isolateAws, lambdaAt } from '../../support/plugins/aws-environment.ts'
@@ -145,10 +145,9 @@ describe('hidden credentials', () => {
     const send = await routeWith({ 'file-log': { path } }, { expression })
     const headers = { 'x-api-key': 'secret-"key', 'x-team': 'Sales' }
     expect((await send(headers, '?token=secret-token')).status).to.equal(200)
-    await eventually(async () => {
-      const text = await readFile(path, 'utf8')
-      expect(JSON.parse(text).route.expression).to.include(rest)
-      expect(text).not.to.include('secret-')
-    })
+    const read = () => readFile(path, 'utf8').catch(() => '')
+    const text = await retryUntil(read, (lines) => lines.endsWith('\n'))
+    expect(JSON.parse(text).route.expression).to.include(rest)
+    expect(text).not.to.include('secret-')
   })
 })

@@ -119,11 +119,15 @@ async function fill(node: NodeProcess, url: string): Promise<void> {
 
 async function readConfiguration(node: NodeProcess): Promise<string[]> {
   const replies = await Promise.all([
-    ...['/config', '/oauth2_tokens'].map((path) => node.askGateway('GET', path)),
+    ...['/config', '/plugins?size=1000', '/oauth2_tokens'].map((path) => node.askGateway('GET', path)),
     ...['/apis', '/plugins', '/consumers/mira/key-auth'].map((path) => node.ask('GET', path)),
   ])
   for (const { status, text } of replies) expect(status, text).to.equal(200)
-  return replies.map(({ text }) => text)
+  const [exported, plugins, ...others] = replies
+  // The new version's export spells out the stored values whose defaults have changed.
+  const file = String(exported?.body.config).replace(/^ +(config:|(hide_credentials|ssl_verify): false)\n/gm, '')
+  const configs = plugins?.body.data.map(({ config }: JsonObject) => JSON.stringify(config, ['hide_credentials', 'redis', 'ssl_verify']))
+  return [file, ...configs, ...others.map(({ text }) => text)]
 }
 
 /** The node keeps its working directory, and so its name and its local copy. */
