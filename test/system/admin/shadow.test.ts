@@ -149,7 +149,7 @@ describe('a shadow run', () => {
 
   it('applies a change to a security plugin only with the flag that allows it', async () => {
     const hiding: Edit = (file) =>
-      Object.assign(file.services[1].plugins[0], { config: { hide_credentials: true } })
+      Object.assign(file.services[1].plugins[0], { config: { hide_credentials: false } })
     const run = (...flags: string[]) => withTraffic(troop(hub, [hiding], '--yes', ...flags))
     const unaccepted = await run('--allow-unjudged')
     expect(unaccepted.stderr).to.include('add --allow-guard-changes')

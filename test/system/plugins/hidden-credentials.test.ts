@@ -4,11 +4,11 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { retryUntil } from '../../support/wait.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { isolateAws, lambdaAt } from '../../support/plugins/aws-environment.ts'
 import { signedToken } from '../../support/plugins/token.ts'
+import { retryUntil } from '../../support/wait.ts'
 
 describe('hidden credentials', () => {
   const releases = new AsyncDisposableStack()

@@ -125,8 +125,13 @@ async function readConfiguration(node: NodeProcess): Promise<string[]> {
   for (const { status, text } of replies) expect(status, text).to.equal(200)
   const [exported, plugins, ...others] = replies
   // The new version's export spells out the stored values whose defaults have changed.
-  const file = String(exported?.body.config).replace(/^ +(config:|(hide_credentials|ssl_verify): false)\n/gm, '')
-  const configs = plugins?.body.data.map(({ config }: JsonObject) => JSON.stringify(config, ['hide_credentials', 'redis', 'ssl_verify']))
+  const file = String(exported?.body.config).replace(
+    /^ +(config:|(hide_credentials|ssl_verify): false)\n/gm,
+    '',
+  )
+  const configs = plugins?.body.data.map(({ config }: JsonObject) =>
+    JSON.stringify(config, ['hide_credentials', 'redis', 'ssl_verify']),
+  )
   return [file, ...configs, ...others.map(({ text }) => text)]
 }
 
