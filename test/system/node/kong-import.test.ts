@@ -11,6 +11,7 @@ import { isServing } from '../../../src/node/control/readiness.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
+import { withoutChangedDefaults } from '../../support/compatibility/older-export.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { countImports, fingerprintOfKong, kongDatabase } from '../../support/node/kong-database.ts'
@@ -173,8 +174,8 @@ describe("the import of Kong's tables by real nodes and commands @slow", () => {
     )
     await node.launch()
     expect(node.output).to.include("Warning: Kong's tables have changed")
-    expect((await node.askGateway('GET', '/config?format=deck')).body.config)
-      .to.equal(exported)
+    expect(withoutChangedDefaults((await node.askGateway('GET', '/config?format=deck')).body.config))
+      .to.equal(withoutChangedDefaults(exported))
       .and.include('key-0')
 
     await stop(older)

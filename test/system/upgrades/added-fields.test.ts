@@ -7,7 +7,12 @@ import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/
 
 const plugins = {
   'forward-auth': { uri: 'http://127.0.0.1:1/auth' },
-  'openid-connect': { issuer: 'https://issuer.test', client_id: ['shop'], client_secret: ['secret'] },
+  'openid-connect': {
+    issuer: 'https://issuer.test',
+    client_id: ['shop'],
+    client_secret: ['secret'],
+    hide_credentials: false,
+  },
   opentelemetry: { traces_endpoint: 'http://127.0.0.1:1/v1/traces' },
 }
 

@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { adminClientOf, filesOf } from '../../support/admin/users.ts'
 import { extractReleasedList, readReleasedList } from '../../support/compatibility/field-list.ts'
+import { withoutChangedDefaults } from '../../support/compatibility/older-export.ts'
 import { addMarkedRows, markedFileWith } from '../../support/model/marked-secrets.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -124,11 +125,7 @@ async function readConfiguration(node: NodeProcess): Promise<string[]> {
   ])
   for (const { status, text } of replies) expect(status, text).to.equal(200)
   const [exported, plugins, ...others] = replies
-  // The new version's export spells out the stored values whose defaults have changed.
-  const file = String(exported?.body.config).replace(
-    /^ +(config:|(hide_credentials|ssl_verify): false)\n/gm,
-    '',
-  )
+  const file = withoutChangedDefaults(exported?.body.config)
   const configs = plugins?.body.data.map(({ config }: JsonObject) =>
     JSON.stringify(config, ['hide_credentials', 'redis', 'ssl_verify']),
   )

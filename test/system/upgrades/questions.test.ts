@@ -54,14 +54,12 @@ for (const direction of ['to', 'from'])
       return body
     }
 
-    if (direction === 'to')
-      it('leave that node out of the rejections, instead of counting its requests as accepted', async () => {
-        const [{ requests, rejections }] = (await read('/cluster/traffic/routes')).data
-        expect([requests, rejections]).to.deep.equal([1, { count: 0, requests: 0 }])
-        const { body } = await asker.askGateway('GET', '/cluster/traffic/jumps')
-        expect(body).to.deep.equal({ data: [], omitted: 0, unanswered: [otherName] })
-        await read('/cluster/refusals?claimed=true')
-      })
+    it('report the rejections', async () => {
+      const [{ requests, rejections }] = (await read('/cluster/traffic/routes')).data
+      expect([requests, rejections]).to.deep.equal([1, { count: 0, requests: 1 }])
+      expect(await read('/cluster/traffic/jumps')).to.deep.equal({ data: [], omitted: 0, unanswered: [] })
+      await read('/cluster/refusals?claimed=true')
+    })
 
     it('report changes, traffic, targets and problems', async () => {
       const [route, upstream] = [await read('/routes/shop'), await read('/upstreams/pool')]

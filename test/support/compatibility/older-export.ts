@@ -1,0 +1,7 @@
+/** Makes exports of two versions comparable: the newer one spells out values whose defaults have changed. */
+export function withoutChangedDefaults(exported: string): string {
+  const parents = /^ +(?:config|redis):\n/gm
+  return exported
+    .replace(/^ +(?:hide_credentials|ssl_verify|verify_ldap_host): false\n/gm, '')
+    .replace(parents, '')
+}
