@@ -7,6 +7,7 @@ import { described, flag, header, list, notForConsumers, record, required } from
 import { tableOf } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
+import type { InternalRequest } from '../../api/internal-request.ts'
 import { andThen, Refusal } from '../../api/plugin.ts'
 import { skipsAsPreflight } from '../../api/preflight.ts'
 import type { PluginRequest } from '../../api/request.ts'
@@ -125,7 +126,7 @@ const locationsOf = memoize(({ key_in_header, key_in_query }: KeyConfig) => [
 ])
 
 /** `Authorization` is removed only if it has a stored key, since it may have another plugin's token. */
-function hideUnusedKeys(request: PluginRequest, config: KeyConfig, catalog: View): unknown {
+function hideUnusedKeys(request: InternalRequest, config: KeyConfig, catalog: View): unknown {
   if (!config.hide_credentials) return undefined
   for (const name of config.key_names.filter((one) => !isAuthorization(one))) {
     const key = takeKey(request, [name], locationsOf(config), true)
@@ -133,9 +134,10 @@ function hideUnusedKeys(request: PluginRequest, config: KeyConfig, catalog: View
     if (key === undefined && config.key_in_query) inQuery.remove(request, name)
   }
   const [value] = readsAuthorization(config) ? inHeaders.values(request, 'authorization') : []
-  if (!value) return undefined
+  const token = value && bearer.exec(value)?.[1]
+  if (!value || (token && token === request.callerToken)) return undefined
   return andThen(
-    findCredential(catalog, value, bearer.exec(value)?.[1]),
+    findCredential(catalog, value, token),
     (found) => typeof found !== 'string' && takeKey(request, ['authorization'], [inHeaders], true),
   )
 }

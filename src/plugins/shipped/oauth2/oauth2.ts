@@ -176,7 +176,9 @@ function continueSession(access: Access): undefined | Promise<undefined> {
 /** Only stored tokens are removed, since the header may have a JWT that the service needs. */
 function hideUnusedTokens({ request, config, catalog }: Access): unknown {
   if (!config.hide_credentials) return undefined
-  return tokensInHead(request, config.auth_header_name ?? 'authorization').reduce<unknown>(
+  const presented = tokensInHead(request, config.auth_header_name ?? 'authorization')
+  const unverified = presented.filter(([token]) => token !== request.verifiedJwt)
+  return unverified.reduce<unknown>(
     (earlier, [token, hide]) =>
       andThen(earlier, () =>
         andThen(catalog.one(tokens, byAccessToken, token), (stored) => stored && hide()),
