@@ -68,7 +68,7 @@ export class LoggedRoutes {
    * conditions. Returns undefined if the client's original request may match differently than the record.
    */
   counterpartsOf(logged: LoggedRequest, route: JsonObject): readonly Row[] | undefined {
-    if (String(route.expression).includes(redacted)) return undefined
+    if (stringsIn(route.expression).some((text) => text.includes(redacted))) return undefined
     const request = attributesOf(logged)
     const { candidates, counterparts } = this.#lookUp(route)
     if (!request || !candidates.some((candidate) => unmetAttributes(candidate, request).length === 0))
@@ -135,7 +135,8 @@ function maskedNames({ headers, query }: RequestAttributes): string[] {
 }
 
 function maskedConditions({ headers }: JsonObject): string[] {
-  return isObject(headers) ? Object.keys(headers).filter((name) => String(headers[name]) === redacted) : []
+  if (!isObject(headers)) return []
+  return Object.keys(headers).filter((name) => stringsIn(headers[name]).join() === redacted)
 }
 
 function comparedNames({ headers, hosts, methods, expression }: Route): Set<string> {
