@@ -16,11 +16,15 @@ const versionsDir = '/usr/lib/postgresql'
 /** Skips the tests of `context` without Debian's package. Returns the directory of its programs. */
 export function requirePostgres(context: Mocha.Context): string {
   assertDeclared('initdb')
+  return findPostgres() ?? join(requireProgram(context, 'initdb'), '..')
+}
+
+/** Returns the directory of the programs in Debian's package, if it is installed. */
+export function findPostgres(): string | undefined {
   const versions = existsSync(versionsDir) ? readdirSync(versionsDir) : []
-  const bin = versions
+  return versions
     .map((version) => join(versionsDir, version, 'bin'))
     .findLast((dir) => existsSync(join(dir, 'initdb')))
-  return bin ?? join(requireProgram(context, 'initdb'), '..')
 }
 
 export class DebianPostgres {

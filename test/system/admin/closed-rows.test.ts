@@ -1,7 +1,8 @@
-// A datastore of version 0.2.0 with rows that this version can't run: the affected requests are rejected, and
-// the rows are reported.
+// A datastore with rows that this version can't run, as older releases or SQL have stored them: the affected
+// requests are rejected, and the rows are reported.
 import { execFile } from 'node:child_process'
-import { writeFile } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
@@ -9,39 +10,43 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import { NodeProcess } from '../../support/node/node-process.ts'
-import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 import { until } from '../../support/wait.ts'
 
 const dayMs = 24 * 60 * 60 * 1000
 const working = `import { definePlugin } from 'troop'
   export default definePlugin({ name: 'porter', phases: { access: () => ({ status: 403 }) } })`
 
-describe('a datastore of 0.2.0 with rows that cannot run', () => {
-  let release: ReleasedCheckout
+/** 0.2.0 accepted these. */
+const unusableValues = `
+  update gateway_routes set paths = '["~/shop/admin/(?:[^/]{1,300}){1,300}$", "/shop/staff"]' where name = 'admin';
+  update gateway_routes set regex_priority = -1 where name = 'files';
+  update gateway_keyauth_credentials set key = '{vault://env/shop-key}' where key = 'reference';
+  update gateway_keyauth_credentials set key = '{{ key }}' where key = 'placeholder';
+  update gateway_jwt_secrets set secret = '{vault://env/shop-secret}'`
+
+describe('a datastore with rows that cannot run', () => {
+  let dir: string
   let group: NodeGroup
   let node: NodeProcess
   let pluginPath: string
 
-  before(async function () {
-    release = await checkOutRelease(this, releases['0.2.0'])
+  before(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'troop-closed-'))
     group = await NodeGroup.make()
-    await group.database.query('drop schema public cascade; create schema public')
-    pluginPath = join(release.dir, 'porter.ts')
+    pluginPath = join(dir, 'porter.ts')
     await writeFile(pluginPath, working)
-    const settings = { admin_listen: '127.0.0.1:0', custom_plugins: [pluginPath] }
-    const older = await NodeProcess.prepare(group.database, settings, { checkout: release.dir })
-    group.nodes.push(older)
-    await older.launch()
-    await fill(older, group.upstream.url)
-    older.signal('SIGTERM')
-    await older.ended()
+    node = await group.start({ custom_plugins: [pluginPath] })
+    await fill(node, group.upstream.url)
+    node.signal('SIGTERM')
+    await node.ended()
+    await group.database.query(unusableValues)
     await writeFile(pluginPath, 'throw new Error("broken by an update")')
-    node = await group.start(settings)
+    await node.launch()
   })
   after(async () => {
     await group?.remove()
-    await release?.remove()
+    await rm(dir, { recursive: true, force: true })
   })
 
   const statusOf = async (path: string, init?: RequestInit) => (await node.call(path, init)).status
@@ -138,8 +143,8 @@ async function fill(node: NodeProcess, url: string): Promise<void> {
   }
   await post('/services', { name: 'shop', url })
   await route('shop', { paths: ['/shop'] })
-  await route('admin', { paths: ['~/shop/admin/(?:[^/]{1,300}){1,300}$', '/shop/staff'] }, 'key-auth')
-  await route('files', { paths: ['~/files/.*'], regex_priority: -1 })
+  await route('admin', { paths: ['/shop/staff'] }, 'key-auth')
+  await route('files', { paths: ['~/files/.*'] })
   await route('secret', { paths: ['~/files/secret/\\d+'], regex_priority: 10 }, 'key-auth')
   await route('gate', { paths: ['/gate'] }, 'porter')
   await post('/routes/shop/plugins', { name: 'porter', instance_name: 'spare', enabled: false })
@@ -147,9 +152,8 @@ async function fill(node: NodeProcess, url: string): Promise<void> {
     await post('/apis', { name, request_path: `/${name}`, upstream_url: url })
   await post('/apis/old-gate/plugins', { name: 'porter' })
   await post('/consumers', { username: 'ann' })
-  for (const key of ['{vault://env/shop-key}', '{{ key }}', 'plain'])
-    await post('/consumers/ann/key-auth', { key })
-  await post('/consumers/ann/jwt', { secret: '{vault://env/shop-secret}' })
+  for (const key of ['reference', 'placeholder', 'plain']) await post('/consumers/ann/key-auth', { key })
+  await post('/consumers/ann/jwt', {})
   const now = Date.now()
   const pair = makeSelfSigned({ validFrom: now - 88 * dayMs, validTo: now + 2 * dayMs, serial: '01' })
   await post('/certificates', { cert: pair.certificate, key: pair.key })
