@@ -144,9 +144,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     for each statement execute function refuse_hole()`.execute(db)
   await sql`alter table events enable always trigger refuse_hole`.execute(db)
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop table events`.execute(db)
-  await sql`drop function log_changes(regclass, int, text[]), log_change(), refuse_statement(), refuse_hole(),
-    append_event(text, text, jsonb, jsonb, int), event_digest(bytea, bigint, text)`.execute(db)
-}

@@ -48,8 +48,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   for (const table of ['apis', 'consumers', 'plugins'])
     await sql`select log_changes(${table}::regclass)`.execute(db)
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop table plugins, consumers, apis`.execute(db)
-  await sql`drop function created_now()`.execute(db)
-}

@@ -47,8 +47,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   )
   await sql`alter table nodes enable always trigger log_change_life`.execute(db)
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop table nodes, cluster`.execute(db)
-  await sql`drop function log_change_life()`.execute(db)
-}

@@ -11,9 +11,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
       add column forced_at timestamptz,
       add column rejoined_at timestamptz`.execute(db)
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`alter table nodes drop column refuses_after_ms, drop column forced_at, drop column rejoined_at`.execute(
-    db,
-  )
-}

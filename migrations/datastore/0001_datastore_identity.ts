@@ -10,7 +10,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
       database text not null
     )`.execute(db)
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop table datastore_identity`.execute(db)
-}

@@ -14,5 +14,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
       raise warning 'apis have the same request_host: %', sqlerrm;
     end $$`.execute(db)
 }
-
-export async function down(): Promise<void> {}

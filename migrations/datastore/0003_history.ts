@@ -106,9 +106,3 @@ function hashesOf(image: 'old' | 'new', seed: number): RawBuilder<unknown> {
   const subjects = [...['id', ...owners].map(member), `coalesce(${names.map(member).join(', ')})`]
   return sql.raw(`array[${subjects.map((text) => `hashtextextended(${text}, ${seed})`).join(', ')}]`)
 }
-
-/** `append_event` stays, as it writes the same events as before without a message. */
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop index events_subjects`.execute(db)
-  await sql`drop function event_subjects(text)`.execute(db)
-}

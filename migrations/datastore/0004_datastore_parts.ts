@@ -12,7 +12,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
       primary key ("table", kind, name)
     )`.execute(db)
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop table datastore_parts`.execute(db)
-}

@@ -26,6 +26,3 @@ function hashesOf(image: 'old' | 'new', seed: number): RawBuilder<unknown> {
   const subjects = [...['id', ...owners].map(member), `coalesce(${names.map(member).join(', ')})`]
   return sql.raw(`array[${subjects.map((text) => `hashtextextended(${text}, ${seed})`).join(', ')}]`)
 }
-
-/** The function stays, since the index holds its results. */
-export async function down(): Promise<void> {}

@@ -137,18 +137,11 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     where expires_at is not null`.execute(db)
 }
 
-export const down = (db: Kysely<unknown>): Promise<void> => dropTables(db, tables)
-
 export async function createTables(db: Kysely<unknown>, tables: Tables): Promise<void> {
   for (const [name, columns] of tables) {
     await sql`create table ${sql.table(`gateway_${name}`)} (${sql.raw(columns)})`.execute(db)
     await sql`select log_changes(${sql.lit(`gateway_${name}`)}::regclass)`.execute(db)
   }
-}
-
-export async function dropTables(db: Kysely<unknown>, tables: Tables): Promise<void> {
-  const names = tables.map(([name]) => sql.table(`gateway_${name}`))
-  await sql`drop table ${sql.join(names)}`.execute(db)
 }
 
 export async function indexReference(db: Kysely<unknown>, table: string, column: string): Promise<void> {

@@ -2,7 +2,7 @@
 // the log's lock, so a file of 20,000 entities would stop all writers for seconds. With `troop.bulk`, the
 // events are prepared by the statements that write the rows, and the commit only numbers and chains them,
 // which takes about a fifth of that time. Single rows are logged as before, since that is faster for them.
-import { type Kysely, type RawBuilder, sql } from 'kysely'
+import { type Kysely, sql } from 'kysely'
 
 const tables = [
   'certificates',
@@ -131,44 +131,9 @@ export async function up(db: Kysely<unknown>): Promise<void> {
       execute format('alter table %s enable always trigger log_change', target);
     end $log$`.execute(db)
   for (const table of tables) await followTable(db, table)
-  // Once for each statement, after log_change, which takes the lock.
-  await requireVersion(db, 'gateway_changes', 'insert', sql`new.first_of = 'create'`)
-  await requireVersion(db, 'gateway_changes', 'delete', sql`old.first_of = 'delete'`, 'require_version_after')
 }
 
-/** Logs changes of a table, many at once if asked to, and keeps nodes away that are too old for its rows. */
+/** Logs changes of a table, many at once if asked to. */
 export async function followTable(db: Kysely<unknown>, table: string): Promise<void> {
   await sql`select log_bulk_changes(${sql.lit(table)}::regclass)`.execute(db)
-  await sql`drop trigger if exists require_version on ${sql.table(table)}`.execute(db)
-  const isSingle = sql`(current_setting('troop.bulk', true) = 'on') is not true`
-  await requireVersion(db, table, 'insert or delete', isSingle)
-}
-
-async function requireVersion(
-  db: Kysely<unknown>,
-  table: string,
-  operations: string,
-  condition: RawBuilder<unknown>,
-  name = 'require_version',
-): Promise<void> {
-  await sql`
-    create constraint trigger ${sql.id(name)} after ${sql.raw(operations)} on ${sql.table(table)}
-    deferrable initially deferred for each row when (${condition}) execute function require_version('0.2.0')`.execute(
-    db,
-  )
-}
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  for (const table of tables) {
-    for (const name of ['log_bulk_insert', 'log_bulk_update', 'log_bulk_delete', 'require_version'])
-      await sql`drop trigger ${sql.id(name)} on ${sql.table(table)}`.execute(db)
-    await sql`select log_changes(${sql.lit(table)}::regclass)`.execute(db)
-    await sql`
-      create constraint trigger require_version after insert or delete on ${sql.table(table)}
-      deferrable initially deferred for each row execute function require_version('0.2.0')`.execute(db)
-  }
-  await sql`drop table gateway_changes`.execute(db)
-  await sql`drop function log_bulk_changes(regclass, int), prepare_events(), append_prepared_events()`.execute(
-    db,
-  )
 }

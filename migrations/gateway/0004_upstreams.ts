@@ -1,15 +1,7 @@
 // Upstreams with their targets, and what connections and plugins verify or read: authorities, keys and
 // vaults.
 import { type Kysely, sql } from 'kysely'
-import {
-  changeable,
-  createTables,
-  dropTables,
-  indexReference,
-  reference,
-  type Tables,
-  unique,
-} from './0001_entities.ts'
+import { changeable, createTables, indexReference, reference, type Tables, unique } from './0001_entities.ts'
 import { followTable } from './0003_bulk_changes.ts'
 
 const tables: Tables = [
@@ -88,10 +80,7 @@ const tables: Tables = [
 export async function up(db: Kysely<unknown>): Promise<void> {
   await createTables(db, tables)
   await indexReference(db, 'upstreams', 'client_certificate')
-  for (const [name] of tables) {
-    await sql`insert into required_versions values (${`gateway_${name}`}, '0.2.0')`.execute(db)
-    await followTable(db, `gateway_${name}`)
-  }
+  for (const [name] of tables) await followTable(db, `gateway_${name}`)
 
   // Lists have no foreign keys.
   const schema = (await sql<{ name: string }>`select current_schema() as name`.execute(db)).rows[0]?.name
@@ -111,12 +100,4 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   await sql`
     create trigger keep_ca_certificate after delete on gateway_ca_certificates
     for each row execute function keep_ca_certificate()`.execute(db)
-}
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`delete from required_versions where name = any(${tables.map(([name]) => `gateway_${name}`)})`.execute(
-    db,
-  )
-  await dropTables(db, tables)
-  await sql`drop function keep_ca_certificate()`.execute(db)
 }

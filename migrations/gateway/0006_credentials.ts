@@ -1,6 +1,6 @@
 // Tables of credentials other than keys, and of the codes, tokens and sessions that plugins issue.
 import { type Kysely, sql } from 'kysely'
-import { createTables, dropTables, indexReference, reference, type Tables, unique } from './0001_entities.ts'
+import { createTables, indexReference, reference, type Tables, unique } from './0001_entities.ts'
 import { followTable } from './0003_bulk_changes.ts'
 
 const issued = `
@@ -111,19 +111,8 @@ const expiring = ['oauth2_tokens', 'sessions', 'oauth2_authorization_codes']
 
 export async function up(db: Kysely<unknown>): Promise<void> {
   await createTables(db, tables)
-  for (const [name] of tables) {
-    await sql`insert into required_versions values (${`gateway_${name}`}, '0.2.0')`.execute(db)
-    await followTable(db, `gateway_${name}`)
-  }
+  for (const [name] of tables) await followTable(db, `gateway_${name}`)
   await sql.raw(codes).execute(db)
   for (const [table, column] of references) await indexReference(db, table, column)
   for (const table of expiring) await indexReference(db, table, 'expires_at')
-}
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`delete from required_versions where name = any(${tables.map(([name]) => `gateway_${name}`)})`.execute(
-    db,
-  )
-  await sql`drop table gateway_oauth2_authorization_codes`.execute(db)
-  await dropTables(db, tables)
 }

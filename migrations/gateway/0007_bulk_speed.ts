@@ -7,7 +7,7 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   const path = sql.id(schema as string)
 
   // A transaction that is still in the old trigger function fails on the not-null constraint, so no event is
-  // corrupted. The column `body` keeps the table name for the error message of require_version().
+  // corrupted.
   await sql`alter table gateway_changes add members text not null`.execute(db)
 
   // The column `members` has the JSON of an event after its timestamp. Concatenation is faster than jsonb,

@@ -1,6 +1,6 @@
 // The table that maps the names of client certificates to consumers.
-import { type Kysely, sql } from 'kysely'
-import { createTables, dropTables, indexReference, reference, type Tables } from './0001_entities.ts'
+import type { Kysely } from 'kysely'
+import { createTables, indexReference, reference, type Tables } from './0001_entities.ts'
 import { followTable } from './0003_bulk_changes.ts'
 
 const name = 'mtls_auth_credentials'
@@ -23,14 +23,6 @@ const tables: Tables = [
 
 export async function up(db: Kysely<unknown>): Promise<void> {
   await createTables(db, tables)
-  // Nodes of 0.2.0 serve correctly beside these rows, which have no effect without the plugin
-  // (0009_newer_plugins.ts).
-  await sql`insert into required_versions values (${table}, '0.2.0')`.execute(db)
   await followTable(db, table)
   for (const column of ['consumer', 'ca_certificate']) await indexReference(db, name, column)
-}
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`delete from required_versions where name = ${table}`.execute(db)
-  await dropTables(db, tables)
 }

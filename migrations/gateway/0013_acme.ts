@@ -1,7 +1,7 @@
 // Tables of the plugin acme. Only challenges create events: no node caches accounts and orders, which hold
 // private keys.
 import { type Kysely, sql } from 'kysely'
-import { createTables, dropTables, indexReference, type Tables, unique } from './0001_entities.ts'
+import { createTables, indexReference, type Tables, unique } from './0001_entities.ts'
 import { followTable } from './0003_bulk_changes.ts'
 
 const issued = `
@@ -48,15 +48,8 @@ const unlogged: Tables = [
 
 export async function up(db: Kysely<unknown>): Promise<void> {
   await createTables(db, logged)
-  // The rows exist only beside a configuration of the plugin, which requires 0.3.0 (0009_newer_plugins.ts).
-  await sql`insert into required_versions values ('gateway_acme_challenges', '0.2.0')`.execute(db)
   await followTable(db, 'gateway_acme_challenges')
   await indexReference(db, 'acme_challenges', 'expires_at')
   for (const [name, columns] of unlogged)
     await sql`create table ${sql.table(`gateway_${name}`)} (${sql.raw(columns)})`.execute(db)
-}
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`delete from required_versions where name = 'gateway_acme_challenges'`.execute(db)
-  await dropTables(db, [...logged, ...unlogged])
 }

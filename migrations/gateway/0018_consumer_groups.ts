@@ -1,17 +1,7 @@
-// Consumer groups, their members, and their plugins. Nodes before 0.4.0 would run the plugin of a group for
-// all callers. Members and plugins need their group, so it is enough to keep these nodes away from groups.
+// Consumer groups, their members, and their plugins.
 import { type Kysely, sql } from 'kysely'
-import {
-  changeable,
-  createTables,
-  dropTables,
-  indexReference,
-  reference,
-  type Tables,
-  unique,
-} from './0001_entities.ts'
+import { changeable, createTables, indexReference, reference, type Tables, unique } from './0001_entities.ts'
 import { followTable } from './0003_bulk_changes.ts'
-import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
 
 const members = 'consumer_group_consumers'
 
@@ -35,22 +25,6 @@ const tables: Tables = [
   ],
 ]
 
-const groups: NewerRows = {
-  version: '0.4.0',
-  table: 'gateway_consumer_groups',
-  view: 'groups_of_consumers',
-  subject: 'a consumer group',
-  condition: () => 'true',
-}
-
-export const acls: NewerRows = {
-  version: '0.4.0',
-  table: 'gateway_plugins',
-  view: 'acls_with_consumer_groups',
-  subject: 'include_consumer_groups of acl',
-  condition: (row) => `${row}.name = 'acl' and ${row}.config::jsonb -> 'include_consumer_groups' = 'true'`,
-}
-
 export async function up(db: Kysely<unknown>): Promise<void> {
   await createTables(db, tables)
   for (const [name] of tables) await followTable(db, `gateway_${name}`)
@@ -64,17 +38,6 @@ export async function up(db: Kysely<unknown>): Promise<void> {
       add constraint gateway_plugins_callers check (consumer is null or consumer_group is null)`.execute(db)
   await setUniqueScope(db, 'name, route, service, consumer, consumer_group')
   await indexReference(db, 'plugins', 'consumer_group')
-  for (const rows of [groups, acls]) await requireVersion(db, rows)
-}
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  for (const rows of [groups, acls]) await dropRequirement(db, rows)
-  await sql`delete from gateway_plugins where consumer_group is not null`.execute(db)
-  // A table cannot be altered while its triggers wait for the commit.
-  await sql`set constraints all immediate`.execute(db)
-  await setUniqueScope(db, 'name, route, service, consumer')
-  await sql`alter table gateway_plugins drop consumer_group`.execute(db)
-  await dropTables(db, tables)
 }
 
 /**

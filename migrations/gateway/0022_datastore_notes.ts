@@ -13,7 +13,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     )`.execute(db)
   await copyGrants(db, 'nodes', ['datastore_notes'])
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop table datastore_notes`.execute(db)
-}

@@ -1,9 +1,8 @@
 // The administrators of a gateway, and the check that keeps a revoked one from committing.
 import { type Kysely, sql } from 'kysely'
-import { createTables, dropTables, type Tables, unique } from './0001_entities.ts'
+import { createTables, type Tables, unique } from './0001_entities.ts'
 import { followTable } from './0003_bulk_changes.ts'
 import { copyGrants } from './grants.ts'
-import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
 
 const tables: Tables = [
   [
@@ -23,38 +22,20 @@ const tables: Tables = [
   ],
 ]
 
-/** Older nodes would acknowledge a revocation, although they know no users. */
-const users: NewerRows = {
-  version: '0.5.0',
-  table: 'gateway_rbac_users',
-  view: 'administrators',
-  subject: 'a user',
-  condition: () => 'true',
-}
-
 export async function up(db: Kysely<unknown>): Promise<void> {
   // `pg_restore --clean` of an older dump leaves these behind. The users go, since the restored log lacks
   // them.
   await sql`drop table if exists gateway_rbac_users cascade; drop function if exists require_user`.execute(db)
   await createTables(db, tables)
-  await sql`insert into required_versions values (${users.table}, '0.2.0')`.execute(db)
-  await followTable(db, users.table)
+  await followTable(db, 'gateway_rbac_users')
   // A person has one sign-in for each browser tab.
   await sql`
     create unique index gateway_rbac_users_name_key on gateway_rbac_users (name) where subject is null`.execute(
     db,
   )
-  await requireVersion(db, users)
   // A role that can write plugins can run code on the nodes, and so gains nothing by this.
-  await copyGrants(db, 'gateway_plugins', [users.table, users.view])
+  await copyGrants(db, 'gateway_plugins', ['gateway_rbac_users'])
   await createCheck(db)
-}
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop function require_user`.execute(db)
-  await dropRequirement(db, users)
-  await sql`delete from required_versions where name = ${users.table}`.execute(db)
-  await dropTables(db, tables)
 }
 
 /**

@@ -3,15 +3,6 @@
 // `reset`.
 import { type Kysely, sql } from 'kysely'
 import { copyGrants } from './grants.ts'
-import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
-
-const keys: NewerRows = {
-  version: '0.5.0',
-  table: 'datastore_keyring',
-  view: 'keys_in_use',
-  subject: 'a key of the keyring',
-  condition: (row) => `${row}.key_id is not null`,
-}
 
 export async function up(db: Kysely<unknown>): Promise<void> {
   // `pg_restore --clean` of an older dump leaves the table behind, beside rows that are not sealed.
@@ -20,15 +11,8 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   await sql`create table datastore_keyring (id bigint primary key, key_id text, columns jsonb not null)`.execute(
     db,
   )
-  await requireVersion(db, keys)
-  await copyGrants(db, 'nodes', [keys.table, keys.view])
+  await copyGrants(db, 'nodes', ['datastore_keyring'])
   await createFunctions(db)
-}
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop function require_activation, refuse_unsealed, forget_activations cascade`.execute(db)
-  await dropRequirement(db, keys)
-  await sql`drop table datastore_keyring`.execute(db)
 }
 
 async function createFunctions(db: Kysely<unknown>): Promise<void> {
@@ -57,7 +41,6 @@ async function createFunctions(db: Kysely<unknown>): Promise<void> {
       raise exception '%.% takes only values that the active key of the keyring has sealed', tg_table_name, tg_argv[0]
         using errcode = 'check_violation', hint = 'write the row through the Admin API';
     end $refuse$`.execute(db)
-  // The trigger that ends the requirement of 0.5.0 needs the log's lock.
   await sql`
     create or replace function forget_activations() returns void
     language plpgsql volatile ${path}

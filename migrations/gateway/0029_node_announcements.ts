@@ -4,7 +4,3 @@ import { type Kysely, sql } from 'kysely'
 export async function up(db: Kysely<unknown>): Promise<void> {
   await sql`alter table nodes add column announcement jsonb`.execute(db)
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`alter table nodes drop column announcement`.execute(db)
-}

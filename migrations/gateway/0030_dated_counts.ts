@@ -6,7 +6,6 @@
 // cannot move each other's windows back. A crash of the server may lose the latest counts, as commits do not
 // wait for the disk.
 //
-// Older nodes go on calling `count_<table>` and `count_windows`, which count in the same rows.
 // `pg_restore --clean` of an older dump leaves the functions behind, so they may exist.
 import { type Kysely, sql } from 'kysely'
 
@@ -124,7 +123,9 @@ const periodsFunction = `
   $create$, current_schema()); end $do$`
 
 /**
- * Has the arithmetic of src/base/window-count.ts, and the rows of 0023_window_counts.ts. A call of the window
+ * Has the arithmetic of src/base/window-count.ts. Each size has a row in the table of rate-limiting, under the
+ * identifier `<hash>:<size>`. Its `used` has the number of the window, its count, the previous count, the
+ * present part and the eight marks; a row stored by 0.4.0 has only the first three. A call of the window
  * before is judged by the count of that window alone, and its result describes that window.
  */
 const windowsFunction = `
@@ -223,8 +224,4 @@ const windowsFunction = `
 export async function up(db: Kysely<unknown>): Promise<void> {
   await sql.raw(periodsFunction).execute(db)
   await sql.raw(windowsFunction).execute(db)
-}
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop function tally_periods, tally_windows`.execute(db)
 }

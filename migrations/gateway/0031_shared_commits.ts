@@ -76,7 +76,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
         from events e where e.position >= start order by e.position;
     end $commit$`.execute(db)
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop function commit_writes`.execute(db)
-}

@@ -1,6 +1,6 @@
 // Adds the markers by which nodes find out whether Postgres has lost counts, has already counted a request,
 // or has a later correction of a counter. src/plugins/kit/limits/DESIGN.md describes them. They have a table
-// of their own, so that emptying a table of counters is still a reset. Older nodes do not use it.
+// of their own, so that emptying a table of counters is still a reset.
 import { type Kysely, sql } from 'kysely'
 import { copyGrants } from './grants.ts'
 
@@ -14,7 +14,7 @@ const table = `
 
 /**
  * Returns the epoch. A new one begins if the caller's marker is missing or older although the epoch is the
- * one in which the caller wrote it. The first epoch is the id by which nodes before 0.9.0 know the server.
+ * one in which the caller wrote it.
  */
 const epochFunction = `
   do $do$ begin execute format($create$
@@ -65,9 +65,4 @@ const advanceFunction = `
 export async function up(db: Kysely<unknown>): Promise<void> {
   for (const statement of [table, epochFunction, advanceFunction]) await sql.raw(statement).execute(db)
   await copyGrants(db, 'gateway_plugins', ['counter_markers'])
-}
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`drop function counter_epoch, advance_markers`.execute(db)
-  await sql`drop table counter_markers`.execute(db)
 }

@@ -4,7 +4,3 @@ import { type Kysely, sql } from 'kysely'
 export async function up(db: Kysely<unknown>): Promise<void> {
   await sql`alter table gateway_oauth2_tokens add column if not exists refresh_scope text`.execute(db)
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await sql`alter table gateway_oauth2_tokens drop column refresh_scope`.execute(db)
-}

@@ -1,9 +1,11 @@
-// Builds the migration for rows that need all nodes upgraded; 0002_required_versions.ts has the rules.
-// Existing rows add no requirement, because the nodes that stored them must be able to restart.
+// Builds the migration for rows that need all nodes upgraded. The first such row is refused while an older node
+// is registered, and adds the record of 0002_required_versions.ts, which goes with the last such row. This
+// happens at the commit, under the log's lock, so the nodes that are registered then are those that would have
+// to serve the row. Existing rows add no record, because the nodes that stored them must be able to restart.
 //
-// Each requirement has a function and a view, but those of one table share three triggers: the conditions of
-// triggers slow down deletions (0021_plugin_requirements.ts). Released migrations run this code, so it must
-// keep creating the same objects.
+// Each requirement has a function and a view, but those of one table share three triggers: Postgres copies the
+// conditions of all triggers of a table for each statement, which slows down cascading deletions. Released
+// migrations run this code, so it must keep creating the same objects.
 import { hash } from 'node:crypto'
 import { type Kysely, sql } from 'kysely'
 import { copyGrants } from './grants.ts'
@@ -24,9 +26,6 @@ export function versionRequirement(requirement: Requirement) {
     requirement,
     async up(db: Kysely<unknown>): Promise<void> {
       for (const entity of entities) await addRequirement(db, entity, requirement)
-    },
-    async down(db: Kysely<unknown>): Promise<void> {
-      for (const entity of entities) await removeRequirement(db, entity, requirement)
     },
   }
 }
@@ -99,20 +98,6 @@ function columnCondition([column, pattern]: [string, Pattern]) {
     else ${value} -> '$references' ? ${sql.lit(markOf(pattern))} end`
 }
 
-async function removeRequirement(
-  db: Kysely<unknown>,
-  entity: string,
-  requirement: Requirement,
-): Promise<void> {
-  const name = nameOf(entity, requirement)
-  await sql`
-    delete from required_versions where name = ${sql.lit(name)};
-    drop view ${sql.id(name)};
-    drop function ${sql.id(name)}`.execute(db)
-  if ((await updateList(db, entity)) === 0)
-    await sql`drop function ${listOf(entity)}, ${actionOf(entity)} cascade`.execute(db)
-}
-
 /**
  * Replaces the function that lists the requirements that a row meets, which needs no lock on the table.
  * @returns  the number of requirements of the table
@@ -131,7 +116,7 @@ async function updateList(db: Kysely<unknown>, entity: string): Promise<number> 
   return rows.length
 }
 
-/** Their function acts like `require_version` for each requirement that a row begins or ceases to meet. */
+/** Their function adds or removes the record of each requirement that a row begins or ceases to meet. */
 async function createTriggers(db: Kysely<unknown>, entity: string): Promise<void> {
   const { rows } = await sql<{ name: string }>`select current_schema() as name`.execute(db)
   const schema = rows[0]?.name as string

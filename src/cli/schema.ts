@@ -1,11 +1,13 @@
 // Access to the datastore's schema for commands.
 
+import { removeSilentNodes } from '../../migrations/gateway/older-nodes.ts'
 import type { GatewayConfiguration } from '../admin/declarative/configuration.ts'
 import { CleanupStack } from '../base/cleanup-stack.ts'
 import { systemClock } from '../base/clock.ts'
 import { silentLogger } from '../base/logs/logger.ts'
 import { systemRandom } from '../base/random.ts'
 import { Database } from '../datastore/postgres/database.ts'
+import { OlderNodesRegistered } from '../datastore/postgres/errors.ts'
 import { buildLogIndexes } from '../datastore/postgres/log-indexes.ts'
 import {
   listMigrations,
@@ -43,6 +45,11 @@ export interface DatastoreSchema {
    * @param importedKeyId  see `prepareKeyring`
    */
   migrate(report: (line: string) => void, importedKeyId?: string): Promise<void>
+  /** Like `migrate`, but if only silent nodes are too old for it, removes them once `confirm` has resolved. */
+  migrateWithoutSilentNodes(
+    report: (line: string) => void,
+    confirm: (names: readonly string[]) => Promise<void>,
+  ): Promise<void>
   /** See `importIfDue`. */
   importIfDue(report: (line: string) => void): Promise<unknown>
   /** Reports how to import Kong's configuration, unless the first start will do that. */
@@ -80,15 +87,24 @@ export async function withSchema<T>(
     await requirePostgres15(database.primary)
     await requireChosenDatabase(config, database)
     const requireKey = () => database.sealing.requireKey()
+    const migrate: DatastoreSchema['migrate'] = async (report, importedKeyId) => {
+      await requireKey()
+      await migrateDatastore(database, plugins, services, report, undefined, importedKeyId)
+    }
     return await use({
       description: datastore.description,
       database,
       list: () => listMigrations(database.primary, migrationModules(plugins)),
       requireKey,
-      migrate: async (report, importedKeyId) => {
-        await requireKey()
-        await migrateDatastore(database, plugins, services, report, undefined, importedKeyId)
-      },
+      migrate,
+      migrateWithoutSilentNodes: (report, confirm) =>
+        migrate(report).catch(async (error) => {
+          if (!(error instanceof OlderNodesRegistered && error.nodes.every((node) => node.isSilent))) throw error
+          const names = error.nodes.map(({ name }) => name)
+          await confirm(names)
+          await removeSilentNodes(database.ungated, names)
+          await migrate(report)
+        }),
       importIfDue: (report) => importIfDue(database, config, { plugins, services, report }),
       reportKongTables: async (report) => {
         if (!(await isImportDue(database, config))) await reportKongTables(database, { services, report })

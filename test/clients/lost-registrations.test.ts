@@ -7,7 +7,7 @@ import { TcpProxy } from '../support/network/tcp-proxy.ts'
 import { NodeProcess, patientCluster, patientPostgres } from '../support/node/node-process.ts'
 import { linkAddress, Planes } from '../support/node/planes.ts'
 import { untilAllNodesCounted, untilDatastoreResponds } from '../support/node/recovery.ts'
-import { checkOutRelease, releases } from '../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../support/node/released-checkout.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 import { eventually, until } from '../support/wait.ts'
 
@@ -125,8 +125,8 @@ describe('a failover that loses node registrations', () => {
     expect(await write(a)).to.deep.equal(['4/4', null])
   })
 
-  it('reports a 0.6.0 node as lagging along with another node, and counts it under its name when it returns', async function () {
-    const release = cleanup.adopt(await checkOutRelease(this, releases['0.6.0']), (one) => one.remove())
+  it('reports a node of the last release as lagging along with another node, and counts it under its name when it returns', async function () {
+    const release = cleanup.adopt(await checkOutRelease(this, lastRelease.commit), (one) => one.remove())
     const startOlder = async () => {
       const node = await NodeProcess.prepare(unused, settingsFor(), { checkout: release.dir })
       await cleanup.adopt(node, () => node.remove()).launch()

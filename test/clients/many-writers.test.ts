@@ -9,7 +9,7 @@ import { NodeGroup } from '../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import { Planes } from '../support/node/planes.ts'
 import { untilAllNodesCounted } from '../support/node/recovery.ts'
-import { checkOutRelease, releases as versions } from '../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../support/node/released-checkout.ts'
 import { Revokers } from '../support/node/revokers.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 import { PgBouncer } from '../support/programs/pgbouncer.ts'
@@ -89,15 +89,15 @@ describe('many writers on all nodes', function () {
   })
 
   for (const writers of [10, 100])
-    it(`get no stale response as ${writers} behind PgBouncer, with data planes, and beside nodes of 0.5.0 and 0.6.0 that write too`, async function () {
+    it(`get no stale response as ${writers} behind PgBouncer, with data planes, and beside nodes of the last release that write too`, async function () {
       const planes = keep(await Planes.make())
       const pooler = await PgBouncer.start(requireProgram(this, 'pgbouncer'), planes.group.database)
       releases.defer(() => pooler.stop())
       const settings = { postgres: { ...pooler.address }, cluster: hasty }
       const proxying = { ...settings, proxy_listen: '127.0.0.1:0' }
       const carriers = [await planes.startControlPlane(proxying), await planes.startControlPlane(proxying)]
-      for (const commit of [versions['0.5.0'], versions['0.6.0']])
-        await planes.group.start(settings, { checkout: keep(await checkOutRelease(this, commit)).dir })
+      const { dir: checkout } = keep(await checkOutRelease(this, lastRelease.commit))
+      for (let count = 0; count < 2; count++) await planes.group.start(settings, { checkout })
       const dataPlanes = [await planes.startDataPlane(carriers), await planes.startDataPlane(carriers)]
       const [first, second] = carriers as [NodeProcess, NodeProcess]
       await Revokers.prepare(first)

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { sql } from 'kysely'
 import pg from 'pg'
-import { gatewayMigrations } from '../../migrations/migrations.ts'
+import { gatewayMigrations, retiredMigrations } from '../../migrations/migrations.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import type { Database } from '../../src/datastore/postgres/database.ts'
 import { LoginRefused } from '../../src/datastore/postgres/errors.ts'
@@ -290,7 +290,7 @@ describe('nodes behind PgBouncer in transaction mode', () => {
     // The lock is free between two modules, so either node or both may have migrated.
     expect(first.output + second.output).to.include('Migrating the database')
     const recorded = await test.query('select name from migrations_core_gateway order by name')
-    expect(recorded.map(({ name }) => name)).to.deep.equal(Object.keys(gatewayMigrations))
+    expect(recorded.map(({ name }) => name)).to.have.members(Object.keys({ ...gatewayMigrations, ...retiredMigrations }))
   })
 
   it('apply a file', async () => {

@@ -12,7 +12,7 @@ import { troopProgram } from '../support/node/bundle.ts'
 import { type Launch, type NodeProcess, patientPostgres } from '../support/node/node-process.ts'
 import { linkAddress, Planes } from '../support/node/planes.ts'
 import { untilDatastoreResponds } from '../support/node/recovery.ts'
-import { checkOutRelease, releases } from '../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../support/node/released-checkout.ts'
 import { nameOf, untilResumable, writeToAll } from '../support/node/remote-planes.ts'
 import { Revokers } from '../support/node/revokers.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
@@ -284,9 +284,9 @@ describe('an upgrade of Postgres', () => {
     await expectSameCluster(next)
   })
 
-  it('keeps the data planes registered for a working directory of 0.7.0', async function () {
+  it('keeps the data planes registered for a working directory of the last release', async function () {
     const newer = how
-    how = await launchOf(this, releases['0.7.0'])
+    how = await launchOf(this, lastRelease.commit)
     await startCluster()
     await stopControlPlane()
     await runPgUpgrade()

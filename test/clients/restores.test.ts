@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { expectCorrectStatuses, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
-import { checkOutRelease } from '../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../support/node/released-checkout.ts'
 import { until } from '../support/wait.ts'
 
 /**
@@ -150,12 +150,11 @@ describe('restores under running nodes', () => {
   })
 })
 
-for (const [version, commit] of Object.entries({ '0.3.0': 'db37ed76', '0.4.0': '7fb5500b' }))
-  describe(`a dump of version ${version}`, () => {
+describe('a dump of the last release', () => {
     it('is restored into an empty database after the upgrade, and served once it is migrated', async function () {
       await using releases = new AsyncDisposableStack()
       const cluster = releases.adopt(await KeyedCluster.start(this), (cluster) => cluster.remove())
-      const release = releases.adopt(await checkOutRelease(this, commit), (release) => release.remove())
+      const release = releases.adopt(await checkOutRelease(this, lastRelease.commit), (release) => release.remove())
       const node = await cluster.addNode()
       const dump = join(node.dir, 'dump')
       node.how = { checkout: release.dir }

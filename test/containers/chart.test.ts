@@ -16,7 +16,7 @@ import {
 } from '../support/network/certificate.ts'
 import { programOf } from '../support/node/bundle.ts'
 import { testKey } from '../support/node/keyring.ts'
-import { checkOutRelease, releases } from '../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../support/node/released-checkout.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { root, version } from '../support/sources.ts'
 import { chart, type Manifest, RenderedPod, render } from './support/chart.ts'
@@ -374,9 +374,9 @@ describe('the stop deadline of the Helm chart', () => {
     expect(JSON.stringify(objects).match(/POD_STOP_TIMEOUT/g)).to.have.length(1)
   })
 
-  it('does not keep an image of 0.9.0 from starting', async function () {
+  it('does not keep an image of the last release from starting', async function () {
     await using resources = new AsyncDisposableStack()
-    const { dir } = resources.adopt(await checkOutRelease(this, releases['0.9.0']), (made) => made.remove())
+    const { dir } = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) => made.remove())
     const pod = new RenderedPod(await render(sandbox.dir, { replicaCount: 1 }), outerAddress)
     const args = ['sh', '-c', `exec '${process.execPath}' '${programOf(dir)}' check`]
     const check = await ContainerNode.launch(sandbox, { ...pod.container({}), args })

@@ -1,8 +1,7 @@
 import { globSync } from 'node:fs'
 import { expect } from 'chai'
-import { lastRelease, releases } from '../support/node/released-checkout.ts'
 import { root } from '../support/sources.ts'
-import { jobsOf, releasesOf, shardOf } from './jobs.ts'
+import { jobsOf, startsLastRelease, shardOf } from './jobs.ts'
 import { releaseParts } from './release-parts.ts'
 
 describe('the suites', () => {
@@ -44,12 +43,9 @@ describe('the suites', () => {
     expect([1, 2, 3].flatMap((index) => shardOf(jobs, index, 3))).to.have.members([...jobs])
   })
 
-  it('prepare only the releases that their files start', () => {
-    const versionsOf = (name: string) => releasesOf(jobsOf(name)).map(([version]) => version)
-    expect(versionsOf('test/system/upgrades/mixed-versions.test.ts')).to.deep.equal(['0.1.0'])
-    expect(versionsOf('test/system/upgrades/last-release.test.ts')).to.deep.equal([lastRelease.version])
-    expect(versionsOf('test/system/keyring/released-data.test.ts')).to.deep.equal(Object.keys(releases))
-    expect(versionsOf('everyday')).to.deep.equal([])
+  it('prepare the last release only if their files start it', () => {
+    expect(jobsOf('test/system/upgrades/last-release.test.ts').some(startsLastRelease)).to.equal(true)
+    expect(jobsOf('everyday').some(startsLastRelease)).to.equal(false)
   })
 
   it('reject an unknown name, and list the known ones', () => {

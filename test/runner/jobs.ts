@@ -2,7 +2,6 @@
 // and the parts of `.ci/release` together have each test exactly once.
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { lastRelease, releases } from '../support/node/released-checkout.ts'
 import { root } from '../support/sources.ts'
 import { jobTimes } from './job-times.ts'
 import { nodeParts, releaseParts } from './release-parts.ts'
@@ -88,19 +87,8 @@ export function uses({ files }: Pick<Job, 'files'>, module: string): boolean {
   return files.some((file) => textOf(file).includes(`/support/${module}'`))
 }
 
-/** Returns the releases that these jobs start, as pairs of version and commit. */
-export function releasesOf(jobs: readonly Job[]): [string, string][] {
-  const texts = jobs
-    .flatMap(({ files }) => files.map(textOf))
-    .filter((text) => /checkOutRelease\(/.test(text))
-  return Object.entries(releases).filter(([version]) => {
-    const mentions = [
-      `['${version}']`,
-      'entries(releases)',
-      ...(version === lastRelease.version ? ['lastRelease'] : []),
-    ]
-    return texts.some((text) => mentions.some((mention) => text.includes(mention)))
-  })
+export function startsLastRelease({ files }: Job): boolean {
+  return files.some((file) => /checkOutRelease\(.*lastRelease/.test(textOf(file)))
 }
 
 /** Returns the `index`-th of `count` parts of similar length, counting from 1. */

@@ -299,13 +299,14 @@ const parts: Readonly<Record<string, Part>> = {
       'system/hybrid/{cache-invalidation,features,keyring,lacking-plugins,log-level,sponsored-start,verify,views}',
     ],
   },
-  // Each older release running alongside this one, and the data from each release.
+  // The last release running alongside this one, and the data from each release.
   upgrades: {
     sources: ['migrations', 'src/{base/rpc,cluster,hybrid}', 'src/reports/{node,shadow,zone}-messages.ts'],
     needs: ['redis'],
     files: [
       'system/upgrades/*',
-      'system/keyring/released-data',
+      'system/admin/{closed-rows,request-reports}',
+      'system/plugins/session-claims',
       'system/cli/access-status',
       'system/node/kong-import',
     ],
@@ -340,7 +341,7 @@ const parts: Readonly<Record<string, Part>> = {
     ],
     needs: ['pgbouncer', 'postgresql'],
     files: ['system/keyring/*', 'system/cluster/cluster-keys', 'system/cli/secrets', 'clients/keyring'],
-    except: ['system/keyring/{activation,released-data}'],
+    except: ['system/keyring/activation'],
   },
   // Credentials, canaries, large files, many data planes, rolling replacements, cache invalidation and Lua
   // security plugins, all under traffic.

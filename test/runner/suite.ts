@@ -6,13 +6,13 @@ import { constants, tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { prepareServer } from '../support/datastore/postgres.ts'
 import { bundleProgram } from '../support/node/bundle.ts'
-import { releasesVariable } from '../support/node/released-checkout.ts'
+import { lastRelease, releasesVariable } from '../support/node/released-checkout.ts'
 import { root } from '../support/sources.ts'
 import { exitWithUsage, toolArgs } from '../support/tool-args.ts'
 import { Budget } from './budget.ts'
 import type { TestResult } from './job-reporter.ts'
 import { saveJobTimes } from './job-times.ts'
-import { isEveryday, type Job, jobsOf, releasesOf, runsAlone, shardOf, slowTag } from './jobs.ts'
+import { isEveryday, type Job, jobsOf, runsAlone, shardOf, slowTag, startsLastRelease } from './jobs.ts'
 import { LastRun, type Run } from './last-run.ts'
 import { quickenImports } from './quick-imports.ts'
 import { type FinishedJob, RunReport } from './run-report.ts'
@@ -86,7 +86,7 @@ const env = {
 const warmUp = [process.execPath, join(import.meta.dirname, 'warm-up.ts')]
 await Promise.all([
   run('the first node', warmUp),
-  ...releasesOf(jobs).map(([version, commit]) => run(`the first node of ${version}`, [...warmUp, commit])),
+  jobs.some(startsLastRelease) && run(`the first node of ${lastRelease.version}`, [...warmUp, lastRelease.commit]),
 ])
 const queue = jobs.filter((job) => !runsAlone(job))
 const finished: FinishedJob[] = []

@@ -1,4 +1,5 @@
 // Errors of the datastore.
+import type { OlderNode } from '../../../migrations/gateway/older-nodes.ts'
 import { TroopError } from '../../base/errors.ts'
 
 /** The database is unreachable: the connection was refused, reset, closed or timed out. */
@@ -168,6 +169,19 @@ export class MigrationFailed extends TroopError {
  * Another session has held the lock for migrations, or a table, for too long. A later attempt can succeed.
  */
 export class MigrationBlocked extends MigrationFailed {}
+
+/** A release runs only beside the previous one. */
+export class OlderNodesRegistered extends MigrationFailed {
+  readonly nodes: readonly OlderNode[]
+
+  constructor(oldestVersion: string, nodes: readonly OlderNode[]) {
+    const names = nodes.map(({ name, version }) => `${name} (${version})`).join(', ')
+    super(`nothing was migrated, because nodes older than ${oldestVersion} are registered: ${names}`, {
+      hint: `upgrade them to ${oldestVersion} first, or stop them all. "troop migrations up" removes a node that was killed, once it has been silent for 30 seconds`,
+    })
+    this.nodes = nodes
+  }
+}
 
 /** The datastore contains rows that only newer versions can serve. */
 export class DatastoreTooNew extends TroopError {

@@ -3,12 +3,13 @@
 
 import { CompiledQuery, sql } from 'kysely'
 import type { Migration } from 'kysely/migration'
-import { coreMigrations, datastoreMigrations, gatewayMigrations } from '../../../migrations/migrations.ts'
+import { readOlderNodes } from '../../../migrations/gateway/older-nodes.ts'
+import { coreMigrations, datastoreMigrations, gatewayMigrations, oldestVersion, retiredMigrations } from '../../../migrations/migrations.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import { packageVersion } from '../../base/os/version.ts'
 import { isOlderVersion } from '../../base/version-order.ts'
-import { DatastoreTooNew, MigrationFailed, PostgresTooOld } from './errors.ts'
+import { DatastoreTooNew, MigrationFailed, OlderNodesRegistered, PostgresTooOld } from './errors.ts'
 import type { Inspection } from './gate.ts'
 import { inspect, type NeededMigrations } from './inspection.ts'
 import {
@@ -35,7 +36,7 @@ export const coreModule: MigrationModule = Object.freeze({ name: 'core', migrati
 export const ownModules: readonly MigrationModule[] = Object.freeze([
   coreModule,
   Object.freeze({ name: 'core-datastore', migrations: datastoreMigrations }),
-  Object.freeze({ name: 'core-gateway', migrations: gatewayMigrations }),
+  Object.freeze({ name: 'core-gateway', migrations: { ...gatewayMigrations, ...retiredMigrations } }),
 ])
 
 /** Callbacks to report progress. */
@@ -69,9 +70,9 @@ const lockTable = 'migration_lock'
 const recordTablePrefix = 'migrations_'
 
 /**
- * The record `requires-<version>` is not a migration: it comes with the first row that older nodes cannot
- * serve (migrations/gateway/0002_required_versions.ts). All other unknown ones only extend the schema, so
- * adjacent versions can run side by side.
+ * The record `requires-<version>` is not a migration, but keeps older nodes away
+ * (migrations/gateway/0002_required_versions.ts). All other unknown ones only extend the schema, so adjacent
+ * versions can run side by side.
  */
 const requirementPrefix = 'requires-'
 
@@ -130,6 +131,7 @@ export async function hasPendingMigrations(
  * @param signal   cancels the wait for another node; running migrations are completed
  * @returns executed migrations in order
  * @throws {DatastoreTooNew} before any migration, if the datastore requires a newer version
+ * @throws {OlderNodesRegistered} before any migration
  * @throws {MigrationFailed}
  * @throws {WaitInterrupted} if the signal aborts before the last module
  */
@@ -150,7 +152,8 @@ export async function migrateUp(
       const otherOwner = await findOtherOwner(trx)
       await requireSchema(trx, otherOwner)
       report.migrating?.(first.module.name)
-      await whenUnlocked(trx, wait, () => runModule(trx, first)).catch((error) => {
+      const migrate = () => refuseOlderNodes(trx, first).then(() => runModule(trx, first))
+      await whenUnlocked(trx, wait, migrate).catch((error) => {
         throw otherOwner && isDenied(error) ? ownerNeeded(otherOwner, error.cause) : error
       })
       return comparisons
@@ -217,6 +220,13 @@ export function requireVersion(records: readonly string[]): void {
     const required = record.slice(requirementPrefix.length)
     if (isOlderVersion(ownVersion, required)) throw new DatastoreTooNew(required, ownVersion)
   }
+}
+
+async function refuseOlderNodes(db: AnyDatabase, { module }: Comparison): Promise<void> {
+  // Only a new database has pending core migrations, and it has no nodes yet.
+  if (module.name === coreModule.name) return
+  const older = await readOlderNodes(db, oldestVersion)
+  if (older.length > 0) throw new OlderNodesRegistered(oldestVersion, older)
 }
 
 interface OtherOwner {

@@ -51,7 +51,7 @@ export function toViolation(
 }
 
 /**
- * Returns the reason why a commit was rejected by migrations/gateway/0002_required_versions.ts, or `error`
+ * Returns the reason why a commit was rejected by migrations/gateway/version-requirement.ts, or `error`
  * itself.
  */
 export function toCommitRejection(error: unknown): unknown {

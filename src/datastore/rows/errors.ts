@@ -33,7 +33,7 @@ export class DoesNotExist extends TroopError {
 
 /**
  * A write was rejected because it adds the first row of a kind that some registered nodes are too old to
- * serve (migrations/gateway/0002_required_versions.ts).
+ * serve (migrations/gateway/version-requirement.ts).
  */
 export class NodesTooOld extends TroopError {
   constructor({ message, hint }: { readonly message: string; readonly hint: string }, cause: unknown) {

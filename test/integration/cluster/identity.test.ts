@@ -35,7 +35,7 @@ describe('identity of a datastore', () => {
   const dropped = async () => (await identity.readDropped()).map(({ name }) => name)
 
   async function register(name: string): Promise<number> {
-    const node = { name, address: '10.0.0.1:7946', version: '0.7.0', ttlSeconds: 60, refusesAfterMs: 5000 }
+    const node = { name, address: '10.0.0.1:7946', version: '99.0.0', ttlSeconds: 60, refusesAfterMs: 5000 }
     return (await registry.register(node, undefined)) as number
   }
 

@@ -12,7 +12,7 @@ import { openDatabase } from '../../support/event-log/log.ts'
 const node: NodeIdentity = {
   name: 'a',
   address: '10.0.0.1:7946',
-  version: '0.1.0',
+  version: '99.0.0',
   ttlSeconds: 60,
   refusesAfterMs: null,
 }

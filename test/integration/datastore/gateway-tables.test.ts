@@ -1,7 +1,4 @@
 import { expect } from 'chai'
-import { Kysely, PostgresDialect } from 'kysely'
-import pg from 'pg'
-import { gatewayMigrations } from '../../../migrations/migrations.ts'
 import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 
@@ -22,10 +19,9 @@ describe('tables of the gateway model', () => {
     expect(columns).to.have.deep.members(expected)
   })
 
-  it('are recorded in the change log, and lock out nodes that are too old for them', async () => {
+  it('are recorded in the change log', async () => {
     const found = await owned.query(
-      `select tgrelid::regclass::text as name from pg_trigger where tgname in ('log_change', 'require_version')
-       group by name having count(*) = 2`,
+      `select tgrelid::regclass::text as name from pg_trigger where tgname = 'log_change'`,
     )
     const logged = storedEntities.filter((entity) => entity.logged !== false)
     expect(found.map(({ name }) => name)).to.include.members(logged.map(({ name }) => name))
@@ -36,18 +32,6 @@ describe('tables of the gateway model', () => {
       'select tgrelid::regclass::text as name from pg_trigger group by name having sum(length(tgqual::text)) > 80000',
     )
     expect(long).to.deep.equal([])
-  })
-
-  it('can be removed and created again @slow', async () => {
-    const pool = new pg.Pool({ ...owned, max: 1 })
-    const db = new Kysely<unknown>({ dialect: new PostgresDialect({ pool }) })
-    const tables = `select from pg_tables where tablename like 'gateway_%' and tablename <> 'gateway_changes'`
-    const migrations = Object.values(gatewayMigrations)
-    for (const { down } of migrations.toReversed()) await down?.(db)
-    expect(await owned.query(tables)).to.have.length(0)
-    for (const { up } of migrations) await up(db)
-    expect(await owned.query(tables)).to.have.length(storedEntities.length)
-    await db.destroy()
   })
 
   const plugin = (columns: string, values: string) =>

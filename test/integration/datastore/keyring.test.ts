@@ -390,20 +390,15 @@ describe('a store with a keyring', () => {
     expect(JSON.parse(body)).to.deep.include({ old: { key: second.id }, new: { key: first.id } })
   })
 
-  it('locks out older nodes until the log has no encrypted event @slow', async () => {
-    const isRequired = async () =>
-      (await test.query(`select from migrations_core where name = 'requires-0.5.0'`)).length > 0
+  it('needs a key until the log has no event that it has encrypted @slow', async () => {
     const prune = (keepEvents: number) =>
       new PostgresEventLog(database).prune({ keepDays: 1, keepEvents }, 1000)
     await activate(first.id)
     const { position } = (await insert('sealed')).stamp
     await activate(null)
     await prune(2)
-    expect([await isRequired(), [...(await readKeyring(database)).neededUntil]]).to.deep.equal([
-      true,
-      [[first.id, position]],
-    ])
+    expect([...(await readKeyring(database)).neededUntil]).to.deep.equal([[first.id, position]])
     await prune(1)
-    expect([await isRequired(), (await readKeyring(database)).neededUntil.size]).to.deep.equal([false, 0])
+    expect((await readKeyring(database)).neededUntil.size).to.equal(0)
   })
 })

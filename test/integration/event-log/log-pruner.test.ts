@@ -60,7 +60,7 @@ describe('log pruner', () => {
   async function register(name: string, applied: number | null): Promise<void> {
     await test.query(
       `insert into nodes (name, cluster_listening_address, status, applied, ttl_on_failure, version)
-       values ($1, '10.0.0.1:7946', 'alive', $2, 60, '0.1.0')`,
+       values ($1, '10.0.0.1:7946', 'alive', $2, 60, '99.0.0')`,
       [name, applied],
     )
   }

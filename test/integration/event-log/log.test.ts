@@ -321,21 +321,13 @@ describe('event log', () => {
 
   it("has no other deferred constraint, so that nothing locks rows after the log's lock", async () => {
     const others = await test.query(
-      `select distinct case tgfoid when 'require_version'::regproc then 'require_version' else conname end as name
-       from pg_constraint c left join pg_trigger on tgconstraint = c.oid
-       where condeferred and conname <> 'log_change' order by name`,
+      `select distinct conname as name from pg_constraint where condeferred and conname <> 'log_change' order by name`,
     )
     expect(others.map(({ name }) => name)).to.deep.equal([
       // This trigger changes only the row that its transaction has already written, and so has locked.
       'log_change_life',
-      // These triggers change a record that is only ever changed under the log's lock.
+      // This trigger only reads.
       'refuse_old_node',
-      'require_feature_enter',
-      'require_feature_insert',
-      'require_newer_delete',
-      'require_newer_insert',
-      'require_newer_update',
-      'require_version',
     ])
   })
 

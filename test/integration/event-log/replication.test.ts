@@ -94,7 +94,7 @@ describe('logical replication @slow', () => {
     await blue.query(`insert into consumers (username) values ('${id}')`)
     await blue.query(`set local troop.bulk = on; insert into gateway_consumers (username) values ('${id}')`)
     await blue.query(`insert into nodes (name, cluster_listening_address, status, ttl_on_failure, version)
-      values ('${id}', '10.0.0.1:7946', 'alive', 60, '0.8.0')`)
+      values ('${id}', '10.0.0.1:7946', 'alive', 60, '99.0.0')`)
     await blue.query('update nodes set last_seen = now()')
   }
 

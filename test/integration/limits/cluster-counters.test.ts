@@ -276,21 +276,6 @@ describe('cluster counters on Postgres', () => {
     expect(scans.after).deep.equal(scans.before)
   })
 
-  const sized = windowCounterOf({ key: 'ann', windows: [{ seconds: 315_360_000, limit: 5 }], slides: true })
-  const releasedFunctions = {
-    count_ratelimiting_windows: sized,
-    count_windows: sized,
-    count_ratelimiting_metrics: askOf({ limits: [null, null, null, null, null, 5] }),
-  }
-  for (const [name, counter] of Object.entries(releasedFunctions))
-    it(`shares its counts with the older nodes that call ${name}`, async () => {
-      const request = { ...counter, wanted: 2, forced: 0 }
-      const [first] = await agentOf().count([request])
-      const [second] = await test.query(`select granted from ${name}('${JSON.stringify([request])}')`)
-      const [third] = await agentOf().count([request])
-      expect([first?.granted, second?.granted, third?.granted]).deep.equal([2, 2, 1])
-    })
-
   it('does not deadlock on batches with the same callers in different orders @slow', async () => {
     const other = openDatabase(test, patientDatabase)
     const names = Array.from({ length: 40 }, (_, i) => `caller-${i}`)

@@ -10,23 +10,8 @@ import { buildFolderOf } from './bundle.ts'
 
 const run = promisify(execFile)
 
-/** The commit of each released version. */
-export const releases = {
-  '0.1.0': '884cca1',
-  '0.2.0': 'b7227b66',
-  '0.3.0': 'db37ed76',
-  '0.4.0': '7fb5500b',
-  '0.5.0': 'd894d1b7',
-  '0.6.0': '987e8f4c',
-  '0.7.0': 'b4c05d60',
-  '0.8.0': 'c62a6421',
-  '0.9.0': '39e10544',
-  '0.10.0': '94c940d89',
-}
-
-const [version, commit] = Object.entries(releases).at(-1) as [string, string]
-
-export const lastRelease = { version, commit }
+/** The only release whose program the tests run. For older ones, they have dumps (released-dump.ts). */
+export const lastRelease = { version: '0.10.0', commit: '94c940d89' }
 
 /**
  * The environment variable with the folder in which a run keeps the releases, each under its commit

@@ -1,4 +1,4 @@
-// Shadow runs on a node with two workers, a data plane, and a node of version 0.5.0.
+// Shadow runs on a node with two workers and a data plane.
 import { spawn } from 'node:child_process'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -6,41 +6,28 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { type ShadowReport, shadowReport } from '../../../src/reports/shadow-report.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
-import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 import { Planes } from '../../support/node/planes.ts'
-import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { type Edit, mistakes, shopFile } from '../../support/proxy/shadow-files.ts'
 import { nextEvent, retryUntil } from '../../support/wait.ts'
 
 describe('a shadow run', () => {
-  let release: ReleasedCheckout
   let planes: Planes
-  let old: NodeProcess
   let hub: NodeProcess
   let edge: NodeProcess
   let line: CommandLine
   const admin = { authorization: 'Bearer writer' }
 
-  before(async function () {
-    release = await checkOutRelease(this, releases['0.5.0'])
+  before(async () => {
     planes = await Planes.make()
-    const { database, nodes } = planes.group
-    await database.query('drop schema public cascade; create schema public')
-    old = await NodeProcess.prepare(
-      database,
-      { admin_listen: '127.0.0.1:0', cluster: patientCluster },
-      { checkout: release.dir },
-    )
-    nodes.push(old)
-    await old.launch()
     const tokens = { admin_api_token: 'writer', admin_api_read_tokens: ['viewer:reader'] }
     hub = await planes.startControlPlane({ proxy_listen: '127.0.0.1:0', workers: 2, ...tokens })
     edge = await planes.startDataPlane([hub])
-    line = await CommandLine.on(database)
+    line = await CommandLine.on(planes.group.database)
   })
   beforeEach(() => post('/config/apply', []))
-  after(() => Promise.all([planes, line].map((part) => part?.remove())).then(() => release?.remove()))
+  after(() => Promise.all([planes, line].map((part) => part?.remove())))
 
   const textOf = (edits: Edit[]) => shopFile(planes.group.upstream.url, ...edits)
   const bodyOf = (edits: Edit[], fields: JsonObject) => ({
@@ -116,15 +103,13 @@ describe('a shadow run', () => {
     expect(Number(remaining)).to.equal(1e6 - 3 * rounds - 1)
   })
 
-  it('applies nothing with --yes if no request was compared, or if the node is too old', async () => {
+  it('applies nothing with --yes if no request was compared', async () => {
     const before = await position()
     const idle = await troop(hub, [mistakes.deletion], '--yes')
     expect(idle.stdout)
       .to.include('Nothing is known about this change.')
       .and.include('No requests: route reports.')
-    const older = await troop(old, [mistakes.deletion], '--yes')
-    expect(older.stderr).to.include('does not support --shadow')
-    expect([idle.code, older.code, await position()]).to.deep.equal([7, 1, before])
+    expect([idle.code, await position()]).to.deep.equal([7, before])
     expect((await troop(hub, [], '--yes')).code).to.equal(0)
   })
 
@@ -186,7 +171,6 @@ describe('a shadow run', () => {
     const { outcome, unanswered } = await shadow(mistakes.range)
     expect([outcome, ...unanswered.map(({ state }) => state)]).to.deep.equal([
       'inconclusive',
-      'old',
       'busy',
       'unasked',
     ])
@@ -215,7 +199,7 @@ describe('a shadow run', () => {
           ({ kind, before, after }) => `${kind} ${before.route?.name} ${after.plugin ?? after.route?.name}`,
         )
         expect(found).to.have.members([...expected])
-        expect([outcome, ...unanswered.map(({ state }) => state)]).to.deep.equal(['stopped', 'old'])
+        expect([outcome, ...unanswered.map(({ state }) => state)]).to.deep.equal(['stopped'])
       } finally {
         wrk.kill()
         await nextEvent(wrk, 'close')

@@ -96,7 +96,8 @@ class Gateway {
   async rows() {
     const { database } = this.group
     const tables = await database.query(
-      `select name from required_versions, pg_tables where name = tablename and name ~ '^gateway_' and name !~ 'rbac' order by 1`,
+      `select tgrelid::regclass::text as name from pg_trigger
+       where tgname = 'log_bulk_insert' and tgrelid::regclass::text !~ 'rbac' order by 1`,
     )
     const rowsOf = async (name: string) =>
       (await database.query(`select to_jsonb(t) as row from ${name} t order by id`)).map(({ row }) =>

@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../../support/node/released-checkout.ts'
 import { ScriptedIssuer } from '../../support/plugins/scripted-issuer.ts'
 import { eventually } from '../../support/wait.ts'
 
@@ -58,7 +58,7 @@ describe('an unsafe plugin configuration', () => {
 
   it('runs safely if 0.10.0 has stored it', async function () {
     await using resources = new AsyncDisposableStack()
-    const release = resources.adopt(await checkOutRelease(this, releases['0.10.0']), (made) => made.remove())
+    const release = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) => made.remove())
     await group.database.query('drop schema public cascade; create schema public')
     const old = await group.start({}, { checkout: release.dir })
     expect((await old.askGateway('POST', '/config', { config: text })).status).equal(201)

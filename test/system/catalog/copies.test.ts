@@ -87,7 +87,7 @@ describe('copy of a datastore', () => {
   it('keeps the cluster identity and its unresponsive nodes when a node finds that its database has moved', async () => {
     const idsOf = () => group.database.query(`select id, name from cluster, nodes where name like 'far%'`)
     await group.database.query(`insert into nodes (name, cluster_listening_address, status, ttl_on_failure, version)
-      values ('far_data-plane_1', '192.0.2.1', 'alive', 3600, '0.7.0')`)
+      values ('far_data-plane_1', '192.0.2.1', 'alive', 3600, '99.0.0')`)
     const before = await idsOf()
     original.signal('SIGTERM')
     await original.ended()

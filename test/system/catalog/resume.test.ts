@@ -14,7 +14,7 @@ import { freeAddress } from '../../support/network/free-port.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, type ReleasedCheckout, lastRelease } from '../../support/node/released-checkout.ts'
 import { noKeys } from '../../support/permissive-options.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
@@ -247,13 +247,10 @@ describe('restarts without Postgres', () => {
     expect(await revoke(left, 'key-3')).to.equal('3/3')
   })
 
-  it('resumes in a cluster with version 0.2.0, but not from a copy that missed a run of 0.2.0', async function () {
-    release = await checkOutRelease(this, releases['0.2.0'])
+  it('resumes in a cluster with the last release, but not from that release's copy', async function () {
+    release = await checkOutRelease(this, lastRelease.commit)
     const [resumed, other, downgraded] = nodes
     await end(downgraded, 'SIGKILL')
-    const plugin = join(release.dir, 'badges.ts')
-    await writeFile(plugin, await readFile(join(root, 'test/support/plugins/api-badges.ts')))
-    await downgraded.configure({ custom_plugins: [plugin] })
     downgraded.how = { checkout: release.dir }
     await downgraded.launch()
     await settled([resumed, other])
@@ -267,9 +264,8 @@ describe('restarts without Postgres', () => {
     await eventually(async () => expect(await countAlive(downgraded)).to.equal(3))
 
     await end(downgraded, 'SIGKILL')
-    await downgraded.configure({})
     downgraded.how = {}
-    const { started } = await launchWaiting(downgraded, /the last run did not leave a complete copy/)
+    const { started } = await launchWaiting(downgraded, /version/)
     await bringPostgresBack([resumed])
     await started
     expect(await statusOf(downgraded, 'key-4')).to.equal(403)

@@ -4,9 +4,8 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
-import { eventually, retryUntil } from '../../support/wait.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { retryUntil } from '../../support/wait.ts'
 
 const [anna, ben] = ['anna:the-token-of-anna', 'ben:the-token-of-ben'] as const
 
@@ -18,8 +17,7 @@ describe('the access settings in troop status', () => {
   let two: NodeProcess
   let file: string
 
-  before(async function () {
-    const release = resources.adopt(await checkOutRelease(this, releases['0.4.0']), (made) => made.remove())
+  before(async () => {
     group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
     line = resources.adopt(await CommandLine.on(group.database), (made) => made.remove())
     file = join(line.dir, 'tokens')
@@ -27,23 +25,13 @@ describe('the access settings in troop status', () => {
     one = await group.start({ admin_api_tokens: [anna, ben] })
     two = await group.start({ admin_api_tokens_file: file })
     await group.start({ admin_listen: 'off', admin_api_listen: 'off' })
-    const older = await NodeProcess.prepare(
-      group.database,
-      { admin_listen: '127.0.0.1:0', cluster: patientCluster },
-      { checkout: release.dir },
-    )
-    group.nodes.push(older)
-    await older.launch()
-    await eventually(async () =>
-      expect((await older.ask('GET', '/cluster?status=alive')).body.total).to.equal(4),
-    )
   })
   after(() => resources.disposeAsync())
 
   const status = (node: NodeProcess, ...flags: string[]) =>
     line.run(['status', '-c', node.configPath, ...flags])
 
-  it('gives no warning for a node of 0.4.0 and one without an Admin API', async () => {
+  it('gives no warning for a node without an Admin API', async () => {
     const { code, stdout } = await status(one, '--json')
     expect([code, JSON.parse(stdout).status.accessDifferences]).to.deep.equal([0, []])
   })

@@ -11,7 +11,7 @@ import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { expectCorrectStatuses, KeyedCluster } from '../../support/cluster/keyed-cluster.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, type ReleasedCheckout, lastRelease } from '../../support/node/released-checkout.ts'
 import { until } from '../../support/wait.ts'
 
 describe('cluster keys', () => {
@@ -139,8 +139,8 @@ describe('cluster keys', () => {
       for (const node of cluster.nodes) expect(await accepts(node, dumped)).to.equal(false)
     })
 
-    it('is replaced under traffic in a cluster with a 0.4.0 node', async function () {
-      release = await checkOutRelease(this, releases['0.4.0'])
+    it('is replaced under traffic in a cluster with a node of the last release', async function () {
+      release = await checkOutRelease(this, lastRelease.commit)
       const older = await addNode(cluster.postgres.port)
       older.how = { checkout: release.dir }
       try {

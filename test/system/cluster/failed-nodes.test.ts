@@ -41,7 +41,7 @@ describe('failed nodes', () => {
     await group.database.query(
       `insert into nodes (name, cluster_listening_address, status, ttl_on_failure, version, last_seen)
        select 'gateway-7d9f8b6c5d-' || lpad(n::text, 5, '0') || '_data-plane_' || md5(random()::text),
-         '10.9.0.' || n, 'alive', 3600, '0.5.0', now() - interval '1 minute'
+         '10.9.0.' || n, 'alive', 3600, '99.0.0', now() - interval '1 minute'
        from generate_series(1, $1) n`,
       [count],
     )

@@ -68,11 +68,8 @@ describe('control planes and data planes @slow', () => {
     expect(await (await fetch(`${status}/metrics`)).text()).to.match(/^troop_log_applied_position \d+/m)
   })
 
-  it('records the role of data planes in their rows, which locks out versions before 0.5.0', async () => {
+  it('records the role of data planes in their rows', async () => {
     const { database } = planes.group
     expect(await database.query(`select from nodes where role = 'data_plane'`)).to.have.lengthOf(2)
-    expect(
-      await database.query(`select from migrations_core where name = 'requires-0.5.0'`),
-    ).to.have.lengthOf(1)
   })
 })

@@ -136,7 +136,7 @@ describe('the permissions of a data plane', () => {
 
   it('do not allow it to register, change or remove the row of a control plane', async () => {
     const name = await nameOf(controlPlane)
-    const identity = { name, address: '', version: '0.5.0', ttlSeconds: 60, refusesAfterMs: null }
+    const identity = { name, address: '', version: '99.0.0', ttlSeconds: 60, refusesAfterMs: null }
     const attempts = [
       () => calls.call('node.register', [identity, null]),
       () => calls.call('node.heartbeat', [name, 1, 1]),

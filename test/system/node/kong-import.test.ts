@@ -19,7 +19,7 @@ import { makeEnterprise } from '../../support/node/kong-enterprise.ts'
 import { authPlugins, fillKong, kongLogin } from '../../support/node/kong-rows.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../../support/node/released-checkout.ts'
 import { until } from '../../support/wait.ts'
 
 describe("the import of Kong's tables by real nodes and commands @slow", () => {
@@ -160,12 +160,10 @@ describe("the import of Kong's tables by real nodes and commands @slow", () => {
     expect(await troop(node, 'status')).to.include('import-kong --replace')
   })
 
-  it('serves an import made by 0.4.0 alongside that version, and replaces it only on request', async function () {
-    const release = resources.adopt(await checkOutRelease(this, releases['0.4.0']), (made) => made.remove())
+  it('serves an import made by the last release alongside that version, and replaces it only on request', async function () {
+    const release = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) => made.remove())
     const [older, node] = [await prepareNode(), await prepareNode()]
     older.how = { checkout: release.dir }
-    // That version rejects an import with plugins that it lacks.
-    await kong.query("delete from plugins where name ~ '^(ai|aws|azure)-'")
     await older.launch()
     const exported = (await older.askGateway('GET', '/config?format=deck')).body.config
     await revokeInKong('key-0')

@@ -12,7 +12,7 @@ import { type TestDatabase, testDatabase } from '../../support/datastore/postgre
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, type ReleasedCheckout, lastRelease } from '../../support/node/released-checkout.ts'
 import { root } from '../../support/sources.ts'
 import { eventually } from '../../support/wait.ts'
 
@@ -124,14 +124,14 @@ describe('custom plugin in its own folder', () => {
   })
 })
 
-describe('custom plugin with credentials for the consumers of routes, in a cluster with a 0.2.0 node', () => {
+describe('custom plugin with credentials for the consumers of routes, beside a node of the last release that lacks it', () => {
   let release: ReleasedCheckout
   let group: NodeGroup
   let node: NodeProcess
   let older: NodeProcess
 
   before(async function () {
-    release = await checkOutRelease(this, releases['0.2.0'])
+    release = await checkOutRelease(this, lastRelease.commit)
     group = await NodeGroup.make()
     node = await group.start({ custom_plugins: [join(root, 'docs/examples/badges/badges.ts')] })
     older = await NodeProcess.prepare(group.database, { cluster: patientCluster }, { checkout: release.dir })
@@ -199,7 +199,7 @@ describe('custom plugin with credentials for the consumers of routes, in a clust
     expect((await node.askGateway('GET', '/badges')).body.data).to.have.length(1)
     // The older node lacks the plugin, and rejects all requests that need it.
     expect([(await older.call('/open')).status, (await older.call('/staff')).status]).to.deep.equal([
-      200, 500,
+      200, 503,
     ])
   })
 

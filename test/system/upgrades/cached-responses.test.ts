@@ -1,14 +1,14 @@
-// Cache invalidations and purges of several URLs, in a cluster with a node on 0.9.0.
+// Cache invalidations and purges of several URLs, in a cluster with a node of the last release.
 import { expect } from 'chai'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../../support/node/released-checkout.ts'
 import { applyToAll, untilCurrent } from '../../support/node/remote-planes.ts'
 import { expectFreshRedirects, fill, OrderService, read } from '../hybrid/caching-cluster.ts'
 
-describe('proxy-cache in a cluster with a 0.9.0 node @slow', () => {
+describe('proxy-cache in a cluster with a node of the last release @slow', () => {
   it("invalidates a redirect's target and purges each URL on the old node too", async function () {
     await using resources = new AsyncDisposableStack()
-    const { dir } = resources.adopt(await checkOutRelease(this, releases['0.9.0']), (made) => made.remove())
+    const { dir } = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) => made.remove())
     const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
     await group.database.query('drop schema public cascade; create schema public')
     const old = await group.start({}, { checkout: dir })

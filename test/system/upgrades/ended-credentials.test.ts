@@ -5,7 +5,7 @@ import { filesOf } from '../../support/admin/users.ts'
 import { testDatabase } from '../../support/datastore/postgres.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../../support/node/released-checkout.ts'
 import { runProgram } from '../../support/programs/run-program.ts'
 
 describe('credentials that have ended, beside 0.10.0', () => {
@@ -16,7 +16,7 @@ describe('credentials that have ended, beside 0.10.0', () => {
   before(async function () {
     const upstream = resources.adopt(await new Upstream().start(), (made) => made.stop())
     const database = resources.adopt(await testDatabase(), (made) => made.drop())
-    const { dir } = resources.adopt(await checkOutRelease(this, releases['0.10.0']), (made) => made.remove())
+    const { dir } = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) => made.remove())
     const settings = { cluster: patientCluster }
     old = resources.adopt(await NodeProcess.start(database, settings, { checkout: dir }), (made) =>
       made.remove(),

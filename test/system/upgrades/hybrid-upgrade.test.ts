@@ -1,10 +1,10 @@
-// A rolling upgrade of two control planes and two data planes from 0.5.0, under traffic. The tests build on
-// each other.
+// A rolling upgrade of two control planes and two data planes from the last release, under traffic. The tests
+// build on each other.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { Launch, NodeProcess } from '../../support/node/node-process.ts'
 import { Planes } from '../../support/node/planes.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../../support/node/released-checkout.ts'
 import {
   applyToAll,
   nameOf,
@@ -14,18 +14,13 @@ import {
 } from '../../support/node/remote-planes.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { version } from '../../support/sources.ts'
-import { eventually } from '../../support/wait.ts'
-import { LinkTap } from '../hybrid/link-tap.ts'
 
 type Pair = [NodeProcess, NodeProcess]
 
-/** Above 9,000 rows, a data plane of 0.5.0 limits a read of the log to a third of them, without rounding. */
-const keyCount = 9100
-const fractionalRead = /"log\.read".{0,200}?\},\d+\.\d+\]/
+const keyCount = 100
 
-describe('an upgrade of control planes and data planes from 0.5.0', () => {
+describe('an upgrade of control planes and data planes from the last release', () => {
   const resources = new AsyncDisposableStack()
-  const taps: LinkTap[] = []
   let planes: Planes
   let released: Launch
   let controlPlanes: Pair
@@ -33,7 +28,7 @@ describe('an upgrade of control planes and data planes from 0.5.0', () => {
   let revoked = 0
 
   before(async function () {
-    const release = resources.adopt(await checkOutRelease(this, releases['0.5.0']), (made) => made.remove())
+    const release = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) => made.remove())
     planes = resources.adopt(await Planes.make(), (made) => made.remove())
     released = { checkout: release.dir }
     await planes.group.database.query('drop schema public cascade; create schema public')
@@ -48,63 +43,18 @@ describe('an upgrade of control planes and data planes from 0.5.0', () => {
       plugins: [{ name: 'key-auth' }],
       consumers: [{ username: 'ada', keyauth_credentials: keys.map((key) => ({ key })) }],
     })
-    for (const node of controlPlanes)
-      taps.push(resources.adopt(await new LinkTap().start(planes, node), (tap) => tap.stop()))
-    const links = taps.map(({ port }) => `127.0.0.1:${port}`)
-    const start = () => planes.startDataPlane(links, {}, released)
+    const start = () => planes.startDataPlane(controlPlanes, {}, released)
     dataPlanes = await Promise.all([start(), start()])
     for (const node of dataPlanes) await untilResumable(node)
   })
   after(() => resources.disposeAsync())
 
-  it('updates the first control plane, and a revocation through either lists each node that lacks it as lagging', () =>
-    underTraffic(dataPlanes, async () => {
-      await update(controlPlanes[0])
-      // A data plane may be unable to read the log for as long as its control plane has 0.5.0 too.
-      for (const writer of controlPlanes) {
-        const key = await takeCachedKey()
-        const { status, headers } = await writer.askGateway('DELETE', `/key-auths/${key}`)
-        expect(status).to.equal(204)
-        for (const node of dataPlanes) {
-          if ((await statusOf(node, key)) !== 401)
-            expect(headers.get('x-troop-lagging')).to.include(await nameOf(node))
-        }
-      }
-    }))
-
-  it('updates the second control plane, and the old data planes confirm each revocation', () =>
-    underTraffic(dataPlanes, async () => {
-      await update(controlPlanes[1])
-      await expectWhole()
-    }))
-
-  it('lets old data planes read the log with a limit that is a fraction', () =>
-    underTraffic(dataPlanes, async () => {
-      const outputs = dataPlanes.map(({ output }) => output.length)
-      for (const tap of taps) tap.sent = ''
-      // The limit is an integer for one row count in three, so one of two rounds has a fraction.
-      for (let round = 0; round < 2; round++) {
-        const key = await takeCachedKey()
-        // Control planes that start after a change do not have it in memory.
-        await Promise.all(controlPlanes.map(quit))
-        await planes.group.database.query(`delete from gateway_keyauth_credentials where key = '${key}'`)
-        await Promise.all(controlPlanes.map((node) => node.launch()))
-        await eventually(() => expectStatus(key, 401))
-      }
-      expect(taps.map(({ sent }) => sent).join()).to.match(fractionalRead)
-      for (const [index, { output }] of dataPlanes.entries())
-        expect(output.slice(outputs[index])).to.not.match(/(refuses|rejected) the call|catalog loads/)
-      await expectWhole()
-    }))
-
-  it('stores a plugin although the old data planes announce no plugins, and they run it', async () => {
-    await writeToAll(controlPlanes[0], 'POST /plugins', {
-      name: 'correlation-id',
-      config: { header_name: 'X-Trace', echo_downstream: true },
-    })
-    for (const node of dataPlanes)
-      expect((await node.call('/?apikey=lasting')).headers.has('x-trace')).to.equal(true)
-  })
+  for (const index of [0, 1] as const)
+    it(`updates control plane ${index + 1}, and the old data planes confirm each revocation`, () =>
+      underTraffic(dataPlanes, async () => {
+        await update(controlPlanes[index])
+        await expectWhole()
+      }))
 
   for (const [title, index, isUpdate] of [
     ['updates the first data plane', 0, true],
@@ -140,7 +90,7 @@ describe('an upgrade of control planes and data planes from 0.5.0', () => {
   /** Each control plane must list the four nodes with their versions, and revoke a key on all of them. */
   async function expectWhole(): Promise<void> {
     const versions = [...controlPlanes, ...dataPlanes].map(({ how }) =>
-      how === released ? '0.5.0' : version,
+      how === released ? lastRelease.version : version,
     )
     for (const writer of controlPlanes) {
       await untilCurrent(writer, 4)

@@ -1,4 +1,4 @@
-// A node of 0.5.0 and a new one get the same random requests, and must log and count them alike.
+// A node of the last release and a new one get the same random requests, and must log and count them alike.
 
 import { connect } from 'node:http2'
 import { expect } from 'chai'
@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../../support/node/released-checkout.ts'
 import { beginHttp2 } from '../../support/proxy/http2-client.ts'
 import { ask, pairsOf, readFullResponse } from '../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../support/wait.ts'
@@ -57,7 +57,7 @@ const randomRequest = fc.record({
 
 const [rounds, requestsPerRound] = [6, 50]
 
-describe('log records compared with those of version 0.5.0', () => {
+describe('log records compared with those of the last release', () => {
   const resources = new AsyncDisposableStack()
   let older: NodeProcess
   let newer: NodeProcess
@@ -89,7 +89,7 @@ describe('log records compared with those of version 0.5.0', () => {
   }
 
   before(async function () {
-    const release = resources.adopt(await checkOutRelease(this, releases['0.5.0']), (made) => made.remove())
+    const release = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) => made.remove())
     const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
     await group.database.query('drop schema public cascade; create schema public')
     group.upstream.answer = (request, response) => {

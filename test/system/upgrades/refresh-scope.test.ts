@@ -2,13 +2,13 @@
 import { expect } from 'chai'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../../support/node/released-checkout.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
 
 describe('a narrowed OAuth token beside a 0.10.0 node', () => {
   it('has its own scope on both nodes, and the old node can edit and refresh it', async function () {
     await using resources = new AsyncDisposableStack()
-    const { dir } = resources.adopt(await checkOutRelease(this, releases['0.10.0']), (made) => made.remove())
+    const { dir } = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) => made.remove())
     const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
     await group.database.query('drop schema public cascade; create schema public')
     const old = await group.start({}, { checkout: dir })

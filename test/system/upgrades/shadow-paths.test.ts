@@ -1,19 +1,19 @@
-// Shadow runs of an OpenAPI document that lacks some operations, in a cluster with a 0.9.0 node.
+// Shadow runs of an OpenAPI document that lacks some operations, beside a node of the last release.
 import { expect } from 'chai'
 import { shadowReport } from '../../../src/reports/shadow-report.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { untilAllNodesCounted } from '../../support/node/recovery.ts'
-import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, type ReleasedCheckout, lastRelease } from '../../support/node/released-checkout.ts'
 
-describe('a shadow run in a cluster with a 0.9.0 node', () => {
+describe('a shadow run in a cluster with a node of the last release', () => {
   let release: ReleasedCheckout
   let group: NodeGroup
   let old: NodeProcess
   let node: NodeProcess
 
   before(async function () {
-    release = await checkOutRelease(this, releases['0.9.0'])
+    release = await checkOutRelease(this, lastRelease.commit)
     group = await NodeGroup.make()
     old = await group.start({}, { checkout: release.dir })
     node = await group.start({ workers: 2 })
@@ -46,14 +46,12 @@ describe('a shadow run in a cluster with a 0.9.0 node', () => {
     return report
   }
 
-  it('lists the paths of the newer node, and names the older one', async () => {
-    const { groups, not_judged } = await shadow(node)
-    const lines = groups.map(({ method, path }) => `${method} ${path}`.trim())
-    expect(lines).to.have.members(['GET /health', 'DELETE /items', ''])
-    expect(String(not_judged)).to.match(/^which paths match no operation on \S+, which is older than 0.10.0$/)
-  })
-
-  it('counts all requests in one group if the older node leads the run', async () => {
-    expect((await shadow(old)).groups).to.have.lengthOf(1)
+  it('lists the paths of both nodes, whichever version leads the run', async () => {
+    for (const asked of [node, old]) {
+      const { groups, not_judged } = await shadow(asked)
+      const lines = groups.map(({ method, path }) => `${method} ${path}`)
+      expect(lines).to.have.members(['GET /health', 'DELETE /items', 'GET /old'])
+      expect(not_judged).to.deep.equal([])
+    }
   })
 })

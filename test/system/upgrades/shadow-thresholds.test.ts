@@ -1,20 +1,19 @@
-// Shadow runs of changed targets, in a cluster with a 0.7.0 node, which does not check health thresholds in a
-// run.
+// Shadow runs of changed targets, in a cluster with a node of the last release.
 import { expect } from 'chai'
 import { shadowReport } from '../../../src/reports/shadow-report.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { untilAllNodesCounted } from '../../support/node/recovery.ts'
-import { checkOutRelease, type ReleasedCheckout, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, type ReleasedCheckout, lastRelease } from '../../support/node/released-checkout.ts'
 
-describe('a shadow run in a cluster with a 0.7.0 node', () => {
+describe('a shadow run in a cluster with a node of the last release', () => {
   let release: ReleasedCheckout
   let group: NodeGroup
   let old: NodeProcess
   let node: NodeProcess
 
   before(async function () {
-    release = await checkOutRelease(this, releases['0.7.0'])
+    release = await checkOutRelease(this, lastRelease.commit)
     group = await NodeGroup.make()
     old = await group.start({}, { checkout: release.dir })
     node = await group.start()
@@ -50,10 +49,8 @@ describe('a shadow run in a cluster with a 0.7.0 node', () => {
     expect(await reasons(old, node, 0, 0)).to.equal('requests')
   })
 
-  it('passes a changed weight, unless the older node would have to check a threshold', async () => {
-    expect(await reasons(node, old, 0, 50)).to.equal('')
+  it('passes a changed weight above a threshold, whichever version leads the run', async () => {
     expect(await reasons(old, node, 60, 50)).to.equal('')
-    expect(await reasons(node, node, 60, 50)).to.equal('')
-    expect(await reasons(node, old, 60, 50)).to.equal('unjudged')
+    expect(await reasons(node, old, 60, 50)).to.equal('')
   })
 })

@@ -1,16 +1,14 @@
 // Sponsored starts (a control plane vouches for a new data plane during an outage) in a cluster that still
-// has nodes of 0.7.0. The tests build on each other.
+// has nodes of the last release. The tests build on each other.
 import { expect } from 'chai'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
-import { freeAddress } from '../../support/network/free-port.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { linkAddress, Planes } from '../../support/node/planes.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../../support/node/released-checkout.ts'
 import { applyToAll, untilCurrent, untilResumable } from '../../support/node/remote-planes.ts'
-import { expectWaiting } from '../../support/node/sponsoring.ts'
 
-describe('a new data plane in a cluster with 0.7.0 nodes, while Postgres is down', () => {
+describe('a new data plane in a cluster with nodes of the last release, while Postgres is down', () => {
   const resources = new AsyncDisposableStack()
   let server: TestServer
   let planes: Planes
@@ -19,7 +17,7 @@ describe('a new data plane in a cluster with 0.7.0 nodes, while Postgres is down
   let oldDataPlane: NodeProcess
 
   before(async function () {
-    const release = resources.adopt(await checkOutRelease(this, releases['0.7.0']), (made) => made.remove())
+    const release = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) => made.remove())
     server = resources.adopt(await testServer(), (made) => made.remove())
     planes = resources.adopt(await Planes.make(await server.database()), (made) => made.remove())
     current = await planes.startControlPlane()
@@ -35,12 +33,6 @@ describe('a new data plane in a cluster with 0.7.0 nodes, while Postgres is down
     await server.stop()
   })
   after(() => resources.disposeAsync())
-
-  it('reports why an old control plane cannot sponsor (vouch for) it', async () => {
-    const status_listen = await freeAddress()
-    const node = await planes.prepareDataPlane([old], { status_listen })
-    await expectWaiting(node, status_listen, 'it runs a version older than 0.8.0')
-  })
 
   it('finds a control plane that can sponsor it, and is later counted by the old one', async () => {
     const node = await planes.startDataPlane([old, current])

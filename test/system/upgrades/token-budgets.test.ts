@@ -1,12 +1,11 @@
-// A budget of 0.7.0 keeps its count through a rolling upgrade and a rollback. Usage can be corrected
-// in a cluster with a node on 0.8.0 or 0.9.0.
+// A budget of the last release keeps its count through a rolling upgrade and a rollback, and usage can be
+// corrected beside a node of that release.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease } from '../../support/node/released-checkout.ts'
 import { chat, ScriptedModel } from '../../support/plugins/scripted-model.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { ServerProcess } from '../../support/programs/server-process.ts'
@@ -14,11 +13,11 @@ import { eventually, until } from '../../support/wait.ts'
 
 const policies = ['cluster', 'redis']
 
-describe('token budgets in a cluster with a 0.7.0 node @slow', () => {
+describe('token budgets in a cluster with a node of the last release @slow', () => {
   it('keep their counts in Postgres and in Redis', async function () {
     const program = requireProgram(this, 'redis-server')
     await using resources = new AsyncDisposableStack()
-    const checkout = resources.adopt(await checkOutRelease(this, releases['0.7.0']), (made) =>
+    const checkout = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) =>
       made.remove(),
     ).dir
     const server = await ServerProcess.start(program, (port) => [
@@ -37,7 +36,7 @@ describe('token budgets in a cluster with a 0.7.0 node @slow', () => {
     const [one, two] = [await group.start(settings, { checkout }), await group.start(settings, { checkout })]
     await one.askGateway('POST', '/services', { name: 'model', url: group.upstream.url })
     for (const policy of policies) {
-      const config = { year: 5000, policy, redis: { host: '127.0.0.1', port: server.port, timeout: 20_000 } }
+      const config = { year: 5000, max_tokens: 1024, policy, redis: { host: '127.0.0.1', port: server.port, timeout: 20_000 } }
       await one.askGateway('POST', '/services/model/routes', { name: policy, paths: [`/${policy}`] })
       await one.askGateway('POST', `/routes/${policy}/plugins`, { name: 'ai-budget', config })
     }
@@ -75,41 +74,11 @@ describe('token budgets in a cluster with a 0.7.0 node @slow', () => {
   })
 })
 
-describe("a caller's usage in a cluster with a 0.8.0 node @slow", () => {
-  it('is corrected through either node, and the old node is listed in the response', async function () {
-    await using resources = new AsyncDisposableStack()
-    const release = resources.adopt(await checkOutRelease(this, releases['0.8.0']), (made) => made.remove())
-    const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
-    await group.database.query('drop schema public cascade; create schema public')
-    const settings = { cluster: patientCluster }
-    const old = await group.start(settings, { checkout: release.dir })
-    const current = await group.start(settings)
-    for (const node of [old, current])
-      await until(async () => (await node.ask('GET', '/cluster?status=alive')).body.total === 2)
-    for (const name of ['ai-budget', 'rate-limiting']) {
-      const config = { year: 5000, policy: 'cluster' }
-      await current.askGateway('POST', '/plugins', { name, instance_name: name, config })
-    }
-    const correct = async (node: NodeProcess, plugin: string, body: JsonObject) => {
-      const { headers, text } = await node.askGateway('PATCH', `/plugins/${plugin}/usage/10.0.0.1`, body)
-      return [headers.get('x-troop-applied'), ...text.matchAll(/(?<="spent":)\d+/g)].join(' ')
-    }
-
-    expect(await correct(old, 'ai-budget', { spent: 30 })).equal('2/2 30')
-    expect(await correct(current, 'ai-budget', { spent: 20 })).equal('1/2 20')
-    expect(await correct(current, 'rate-limiting', { spent: 10 })).equal('1/2 10')
-    await current.askGateway('PATCH', '/plugins/ai-budget', { config: { policy: 'local' } })
-    expect(await correct(old, 'ai-budget', { spent: 7 })).equal('2/2 7 7')
-    expect(await correct(current, 'ai-budget', { spent: 6 })).equal('2/2 6 6')
-    expect(await correct(current, 'ai-budget', { periods: { year: { spent: 5 } } })).equal('1/2 5')
-  })
-})
-
-describe("a caller's usage in a cluster with a 0.9.0 node @slow", () => {
-  it('is corrected through either node, and the old node is listed only if it has another Redis', async function () {
+describe("a caller's usage in a cluster with a node of the last release @slow", () => {
+  it('is corrected through either node, also if the old node has another Redis', async function () {
     const program = requireProgram(this, 'redis-server')
     await using resources = new AsyncDisposableStack()
-    const release = resources.adopt(await checkOutRelease(this, releases['0.9.0']), (made) => made.remove())
+    const release = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) => made.remove())
     const startRedis = async (address: string, port?: number) => {
       const args = (free: number) => ['--port', `${free}`, '--save', '', '--bind', address]
       const server = resources.adopt(await ServerProcess.start(program, args, port), (made) => made.stop())
@@ -144,6 +113,6 @@ describe("a caller's usage in a cluster with a 0.9.0 node @slow", () => {
       const { headers } = await current.askGateway('PATCH', path, { spent: 0 })
       outcomes.push(`${headers.get('x-troop-applied')} ${(await old.call(`/${name}`)).status}`)
     }
-    expect(outcomes).deep.equal(['2/2 200', '2/2 200', '1/2 429'])
+    expect(outcomes).deep.equal(['2/2 200', '2/2 200', '2/2 200'])
   })
 })

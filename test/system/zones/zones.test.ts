@@ -8,7 +8,6 @@ import { systemClock } from '../../../src/base/clock.ts'
 import type { TargetList } from '../../../src/reports/cluster-activity.ts'
 import { requireZoneLink, roundTripMs } from '../../support/network/zone-link.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { applyToAll, untilCurrent, writeToAll } from '../../support/node/remote-planes.ts'
 import { allServers, serversIn, TwoZones, targetOf, zoneRanges } from '../../support/node/two-zones.ts'
 import { requireProgram } from '../../support/programs/program.ts'
@@ -194,17 +193,6 @@ describe('zone-aware balancing across two zones', () => {
     expect(await deck('sync', '--state', file)).to.include('Created: 3')
     expectOnly([taggedAms], await sample(inAms, ['swapped'], 8, ['http']))
     expectOnly([taggedFra], await sample(inFra, ['swapped'], 8, ['http']))
-  })
-
-  it('runs in a cluster with a 0.5.0 node, which uses all targets evenly and keeps the tag', async function () {
-    const release = await checkOutRelease(this, releases['0.5.0'])
-    resources.defer('release', () => release.remove())
-    const older = await sites.startNode('ams', {}, { checkout: release.dir })
-    for (const node of [older, ams]) await untilCurrent(node, 4)
-    await writeToAll(older, 'PATCH /upstreams/round-robin', { slots: 500 })
-    const answers = await times(allServers.length, () => older.call('/http.round-robin'))
-    expect(answers.map(({ text }) => text)).to.have.members(allServers)
-    await expectNoCrossing(['round-robin'])
   })
 
   async function restoreServers(): Promise<void> {

@@ -9,7 +9,7 @@ import type { JsonObject } from '../../../../src/base/json.ts'
 import type { Random } from '../../../../src/base/random.ts'
 import { pick, randomInteger, seededRandom } from '../../../simulation/chance.ts'
 import { fileWith, KeyStore, startMs } from '../../../support/admin/key-store.ts'
-import { extractSources, hasCommit, releases } from '../../../support/node/released-checkout.ts'
+import { extractSources, hasCommit, lastRelease } from '../../../support/node/released-checkout.ts'
 
 const seeds = Number(process.env.TEST_SEEDS ?? 12)
 const stepsPerSeed = 40
@@ -36,8 +36,8 @@ describe('the deadlines of keys @slow', () => {
   before(async function () {
     keys = await new KeyStore().start()
     dir = await mkdtemp(join(tmpdir(), 'troop-released-'))
-    if (!(await hasCommit(releases['0.10.0']))) return this.skip()
-    await extractSources(releases['0.10.0'], dir)
+    if (!(await hasCommit(lastRelease.commit))) return this.skip()
+    await extractSources(lastRelease.commit, dir)
   })
   after(async () => {
     await keys.stop()

@@ -1,10 +1,9 @@
-// The headers that a service gets with a session's cookie, on a real node and beside a 0.9.0 node.
+// The headers that a service gets with a session's cookie, on a real node.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { type Seen, Upstream } from '../../../src/testing/upstream.ts'
 import { testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { ScriptedIssuer } from '../../support/plugins/scripted-issuer.ts'
 import { signedToken } from '../../support/plugins/token.ts'
 import { eventually } from '../../support/wait.ts'
@@ -13,15 +12,12 @@ describe("the claims of a session's login @slow", () => {
   const resources = new AsyncDisposableStack()
   const issuer = new ScriptedIssuer()
   let node: NodeProcess
-  let old: NodeProcess
 
-  before(async function () {
+  before(async () => {
     const upstream = resources.adopt(await new Upstream().start(), (made) => made.stop())
     await issuer.start()
     resources.defer(() => issuer.stop())
     const database = resources.adopt(await testDatabase(), (made) => made.drop())
-    const { dir } = resources.adopt(await checkOutRelease(this, releases['0.9.0']), (made) => made.remove())
-    old = resources.adopt(await NodeProcess.start(database, {}, { checkout: dir }), (made) => made.remove())
     node = resources.adopt(await NodeProcess.start(database), (made) => made.remove())
     const config = JSON.stringify(configuration(upstream.url, issuer.url))
     const { status, text } = await node.askGateway('POST', '/config', { config })
@@ -39,8 +35,8 @@ describe("the claims of a session's login @slow", () => {
   })
   after(() => resources.disposeAsync())
 
-  async function get(path: string, headers: Record<string, string>, through = node) {
-    const response = await fetch(`${through.proxy}/${path}`, { headers })
+  async function get(path: string, headers: Record<string, string>) {
+    const response = await fetch(`${node.proxy}/${path}`, { headers })
     expect(response.status).to.equal(200)
     const cookie = response.headers.getSetCookie()[0]?.split(';')[0] as string
     return { cookie, seen: ((await response.json()) as Seen).headers }
@@ -71,17 +67,6 @@ describe("the claims of a session's login @slow", () => {
           await roleWith(bearer('invalid')),
           await roleWith({}),
         ]).to.deep.equal(['read', 'read', 'write', 'read', 'read', 'read'])
-      })
-
-      it(`are missing from a 0.9.0 session with ${plugin} and storage ${storage}, and ignored by 0.9.0`, async () => {
-        const forged = { [header]: 'forged' }
-        const { cookie: oldCookie } = await get(path, login('ann', 'read'), old)
-        expect((await get(path, { cookie: oldCookie, ...forged })).seen).not.to.have.property(header)
-        expect((await get(path, { cookie: oldCookie, ...login('ann', 'write') })).seen[header]).to.equal(
-          'write',
-        )
-        const { cookie } = await get(path, login('ann', 'read'))
-        expect((await get(path, { cookie }, old)).seen['x-consumer-username']).to.equal('ann')
       })
     }
 
