@@ -12,7 +12,6 @@ import {
 } from '../src/cli/requests/request-lines.ts'
 import { widthOf } from '../src/cli/wrap.ts'
 import type { FailureList } from '../src/reports/cluster-activity.ts'
-import { recordsVersion } from '../src/reports/request-record.ts'
 
 export class Failures extends AdminCommand {
   static override summary = 'List failed requests on all nodes, or look one up by ID'
@@ -39,7 +38,7 @@ export class Failures extends AdminCommand {
     const { id } = args
     const status = flags.status ?? (id === undefined && !flags.invalid ? '5xx' : undefined)
     const path = withQuery('/cluster/refusals', { service_errors: true, ...filterQuery(flags), status, id })
-    const { body } = await callAdmin(await this.findAdmin(flags), path, { sinceVersion: recordsVersion })
+    const { body } = await callAdmin(await this.findAdmin(flags), path)
     const { data, unanswered } = body as FailureList
     const [first, ...others] = data
     const noResponseWarning =

@@ -65,7 +65,6 @@ export class Restart extends TroopCommand {
   ): Promise<boolean> {
     const { requireRestartable } = await import('../src/node/host/restart-check.ts')
     try {
-      // Nodes up to version 0.2.0 do not support `wouldPause`.
       await requireRestartable(loaded, activeKey, () =>
         node.withConnection((client) => client.wouldPause()).catch(() => false),
       )

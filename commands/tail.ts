@@ -5,7 +5,7 @@ import { AdminCommand, adminFlags } from '../src/cli/admin-command.ts'
 import { untilInterrupted } from '../src/cli/interrupt.ts'
 import { filterFlags, filterQuery } from '../src/cli/requests/filter-flags.ts'
 import { nodeCell, tailLine } from '../src/cli/requests/request-lines.ts'
-import { nodeStateText, recordsVersion, type TailEvent } from '../src/reports/request-record.ts'
+import { nodeStateText, type TailEvent } from '../src/reports/request-record.ts'
 
 export class Tail extends AdminCommand {
   static override summary = 'Stream live requests from all nodes'
@@ -39,7 +39,7 @@ export class Tail extends AdminCommand {
     interrupt: AbortSignal,
     { json, count = Number.POSITIVE_INFINITY }: { json: boolean; count: number | undefined },
   ): Promise<void> {
-    const streamOptions = { signal: interrupt, sinceVersion: recordsVersion }
+    const streamOptions = { signal: interrupt }
     let shown = 0
     for await (const received of streamFromAdmin(admin, path, streamOptions, systemClock)) {
       const event = received as TailEvent

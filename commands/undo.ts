@@ -108,10 +108,7 @@ export class Undo extends ApplyingCommand {
   }
 }
 
-/**
- * Pins the request to the change numbers in the plan, since newer changes may exist by now. The filters are
- * kept so that a 0.3.0 node rejects the request instead of undoing the whole range.
- */
+/** Pins the request to the change numbers in the plan, since newer changes may exist by now. */
 function plannedChanges(
   { since, actor, tags }: Partial<UndoRequest>,
   plan: UndoReport,

@@ -6,8 +6,7 @@ import { splitList } from '../../src/base/list.ts'
 import { type AdminAccess, callAdmin, failureOf, withQuery } from '../../src/cli/admin-client.ts'
 import { planLines } from '../../src/cli/config/change-list.ts'
 import { printErrorLines, printErrors, withSkipUnknownHint } from '../../src/cli/config/error-list.ts'
-import { momentForms, parseMoment, requireHistory } from '../../src/cli/config/moment.ts'
-import { maskForOlderNodes } from '../../src/cli/config/older-plans.ts'
+import { momentForms, parseMoment } from '../../src/cli/config/moment.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import {
   adminFlag,
@@ -143,15 +142,13 @@ async function compareFiles(
   request: Partial<ConfigurationRequest>,
   at: Moment | undefined,
 ): Promise<Difference> {
-  if (at !== undefined) await requireHistory(admin)
   const reply = await callAdmin(admin, '/config/plan', {
     body: { ...request, prune: true, at },
     accepts: [400],
   })
   const { data: plan } = configurationReport.safeParse(reply.body)
   if (!plan) throw failureOf(admin.url, reply)
-  const { position: from, create, update, errors, warnings } = plan
-  const changes = maskForOlderNodes(plan.changes, reply.headers, request)
+  const { position: from, create, update, changes, errors, warnings } = plan
   return { from, to: null, create, update, delete: plan.delete, changes, errors, warnings }
 }
 

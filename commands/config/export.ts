@@ -5,7 +5,7 @@ import type { WriteText } from '../../src/admin/declarative/export/export.ts'
 import { type AdminAccess, withQuery } from '../../src/cli/admin-client.ts'
 import { printErrorLines } from '../../src/cli/config/error-list.ts'
 import { downloadExport } from '../../src/cli/config/export-download.ts'
-import { momentFlag, requireHistory } from '../../src/cli/config/moment.ts'
+import { momentFlag } from '../../src/cli/config/moment.ts'
 import { outputFlag, writeExport } from '../../src/cli/config/output-file.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { adminFlag, configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
@@ -74,7 +74,6 @@ export class ConfigExport extends TroopCommand {
     query: Readonly<Record<string, unknown>>,
     write: WriteText,
   ): Promise<void> {
-    if (query.at !== undefined) await requireHistory(admin)
     let isMasked = false
     const { warnings, headers } = await downloadExport(admin, withQuery('/config', query), async (text) => {
       isMasked ||= /^_secrets_masked:/m.test(text)

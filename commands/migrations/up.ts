@@ -35,14 +35,21 @@ export class MigrationsUp extends TroopCommand {
     this.printer.line('ok', 'Schema up to date')
   }
 
-  async #confirmRemoval(names: readonly string[], flags: { yes: boolean; unattended: boolean }): Promise<void> {
+  async #confirmRemoval(
+    names: readonly string[],
+    flags: { yes: boolean; unattended: boolean },
+  ): Promise<void> {
     this.printer.line('warn', `These nodes are too old for this version, and silent: ${names.join(', ')}`)
     if (flags.yes) return
-    const rejection = await promptForConfirmation('Have they stopped, and may they be removed?', !flags.unattended, {
-      code: 'no-answer',
-      message: 'nothing was migrated, because removing them requires confirmation',
-      hint: 'make sure that they have stopped, since they would serve an outdated configuration, and add --yes',
-    })
+    const rejection = await promptForConfirmation(
+      'Have they stopped, and may they be removed?',
+      !flags.unattended,
+      {
+        code: 'no-answer',
+        message: 'nothing was migrated, because removing them requires confirmation',
+        hint: 'make sure that they have stopped, since they would serve an outdated configuration, and add --yes',
+      },
+    )
     if (rejection) throw new TroopError('no-answer', rejection.message, { hint: rejection.hint ?? undefined })
   }
 }

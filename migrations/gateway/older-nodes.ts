@@ -18,7 +18,7 @@ export async function readOlderNodes(db: Kysely<unknown>, version: string): Prom
 }
 
 /** Has the effect of `troop cluster force-leave`. A node that has written a heartbeat meanwhile stays. */
-export async function removeSilentNodes(db: Kysely<unknown>, names: readonly string[]): Promise<void> {
+export async function removeSilentNodes<Tables>(db: Kysely<Tables>, names: readonly string[]): Promise<void> {
   await sql`update nodes set status = 'left', forced_at = clock_timestamp()
     where name = any(${names}) and status <> 'left' and ${isSilent}`.execute(db)
 }

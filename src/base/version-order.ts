@@ -1,4 +1,4 @@
-// Compares versions of Troop, such as 0.9.0 and 0.10.0.
+// Compares versions of Troop, such as 0.10.0 and 0.11.0, by their numbers.
 
 export function isOlderVersion(version: string, other: string): boolean {
   return version.localeCompare(other, 'en', { numeric: true }) < 0

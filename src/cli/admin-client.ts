@@ -6,7 +6,6 @@ import type { Clock } from '../base/clock.ts'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import { serverEvents } from '../base/http/server-events.ts'
 import { isObject, tryParseJson } from '../base/json.ts'
-import { isOlderVersion } from '../base/version-order.ts'
 import { NeedsPostgres } from '../cluster/errors.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
 import { allTokens } from '../settings/admin-tokens.ts'
@@ -31,8 +30,6 @@ export interface AdminCall {
   /** Statuses besides 2xx for which the caller reads the body. */
   readonly accepts?: readonly number[]
   readonly signal?: AbortSignal
-  /** The first version that supports this request. An older node rejects it without explaining why. */
-  readonly sinceVersion?: string
 }
 
 export interface Reply {
@@ -147,25 +144,8 @@ export async function fetchAdmin(admin: AdminAccess, path: string, call: AdminCa
   const { status } = response
   if (response.ok || accepts.includes(status)) return response
   const text = await withNetworkErrors(admin, () => response.text())
-  if (status === 400 || status === 404) requireVersion(url, response.headers, call)
   const hint = status === 401 ? tokenHint : undefined
   throw parseNotInLogError(text) ?? failureOf(url, { status, body: tryParseJson(text) ?? text.trim() }, hint)
-}
-
-/** @throws {AdminFailed} if the node is too old for the request */
-function requireVersion(url: string, headers: Headers, { sinceVersion }: AdminCall): void {
-  if (!sinceVersion || !isOlderThan(headers, sinceVersion)) return
-  const hint = `upgrade that node, or use --admin to select one with ${sinceVersion} or newer`
-  throw new AdminFailed(url, `its node runs version ${versionOf(headers)}`, undefined, hint)
-}
-
-/** Returns false for a response that has no version in its Server header. */
-export function isOlderThan(headers: Headers, version: string): boolean {
-  return isOlderVersion(versionOf(headers) ?? version, version)
-}
-
-function versionOf(headers: Headers): string | undefined {
-  return /^troop\/(\d+\.\d+\.\d+)/.exec(headers.get('Server') ?? '')?.[1]
 }
 
 export async function withNetworkErrors<T>({ url }: AdminAccess, act: () => Promise<T>): Promise<T> {

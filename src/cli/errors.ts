@@ -70,18 +70,6 @@ export class RequestUnknown extends TroopError {
   }
 }
 
-export class CannotWatch extends TroopError {
-  constructor(admin: string) {
-    super(
-      'cannot-watch',
-      `nothing was changed: the Admin API at ${admin} does not provide the statistics for --watch`,
-      {
-        hint: 'use the admin_listen address of a node running 0.3.0 or later, or omit --watch',
-      },
-    )
-  }
-}
-
 export class QuestionInvalid extends TroopError {
   constructor(why: string) {
     super('question-invalid', `invalid request: ${why}`, {

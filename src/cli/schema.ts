@@ -99,7 +99,8 @@ export async function withSchema<T>(
       migrate,
       migrateWithoutSilentNodes: (report, confirm) =>
         migrate(report).catch(async (error) => {
-          if (!(error instanceof OlderNodesRegistered && error.nodes.every((node) => node.isSilent))) throw error
+          if (!(error instanceof OlderNodesRegistered && error.nodes.every((node) => node.isSilent)))
+            throw error
           const names = error.nodes.map(({ name }) => name)
           await confirm(names)
           await removeSilentNodes(database.ungated, names)

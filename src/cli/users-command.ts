@@ -16,7 +16,7 @@ export abstract class UsersCommand extends AdminCommand {
     const reply = await callAdmin(admin, `/rbac/users${path}`, { ...call, accepts })
     if (reply.status === 404 && (await callAdmin(admin, '/userinfo', { accepts })).status === 404)
       throw new TroopError('users-off', `the Admin API at ${admin.url} does not have users enabled`, {
-        hint: 'set enforce_rbac on all nodes (requires version 0.5.0), and use the admin_listen address',
+        hint: 'set enforce_rbac on all nodes, and use the admin_listen address',
       })
     return reply
   }

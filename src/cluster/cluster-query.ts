@@ -205,7 +205,6 @@ export class ClusterQuery {
     const members = listed.map(({ name, address, status, life }): MemberPosition => {
       const report = reportByName.get(name)
       const row = rowByName.get(name)
-      // Nodes before 0.5.0 report no role.
       const role = isDataPlane(name) ? 'data_plane' : report && (report.role ?? 'traditional')
       const zone = this.zoneOf({ name, address })
       const position = positionOf(name)

@@ -89,8 +89,6 @@ export class KeyRotation {
     if (stored.secret !== secret) throw new KeyReplaced()
     this.#adopt(stored)
     const params = { keyId: idOf(secret) }
-    // Nodes before 0.5.0 do not support these methods. The first step then lasts all of `graceMs`, during
-    // which they find the new key with a heartbeat.
     const read = await this.#repeat(methods.read, params, graceMs)
     const hasRead = (name: string) => isSuccess(read.get(name))
     await this.#repeat(methods.reconnect, params, stepLimitMs, hasRead)

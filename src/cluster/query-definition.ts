@@ -1,6 +1,5 @@
 // Defines a query to all nodes, once for both the node that sends it and the nodes that reply.
 import type { z } from 'zod'
-import { describeError } from '../base/errors.ts'
 import type { NodeReply } from '../reports/node-reports.ts'
 import type { QueryHandlers, QueryOptions } from './cluster-query.ts'
 import type { DeliveryReport } from './delivery/acknowledgements.ts'
@@ -43,14 +42,6 @@ export class QueryDefinition<Params extends z.ZodType, Result extends z.ZodType>
   ): QueryHandlers {
     return { [this.#method]: (params) => handler(this.#params.parse(params)) }
   }
-}
-
-/**
- * True for the error of a node that lacks a method. Released versions only return this message, without a
- * specific error code.
- */
-export function isUnknownMethod(error: unknown): boolean {
-  return describeError(error).includes('which this version does not know')
 }
 
 /** Counts the nodes that have replied, and lists the other nodes. */

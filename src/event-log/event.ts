@@ -64,14 +64,14 @@ export function isReset({ body }: LogEvent): boolean {
 
 /**
  * Returns true for the `reset` event of a keyring activation, which changes no decrypted row. Its images have
- * the ids of the previous and the new `key`. Activations by 0.5.0 have no images, so they are treated as
- * ordinary resets.
+ * the ids of the previous and the new `key`. Activations stored by 0.5.0 have no images, so they are
+ * treated as ordinary resets.
  */
 export function isActivation({ operation, new: image }: RowChange): boolean {
   return operation === 'reset' && image?.key !== undefined
 }
 
-/** Returns the table of a `check` event. Nodes before 0.9.0 ignore such events. */
+/** Returns the table of a `check` event. */
 export function checkedTableOf({ operation, new: image }: RowChange): string | undefined {
   return operation === 'check' ? String(image?.table) : undefined
 }

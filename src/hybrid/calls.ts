@@ -30,7 +30,6 @@ const page = z.object({
   columns: z.array(identifier).max(100).exactOptional(),
   after: z.string().nullable(),
   size: z.int().positive().max(100_000),
-  /** Control planes before 0.10.0 ignore it. */
   bytesMax: z.int().positive().exactOptional(),
 })
 const eventSearch = z.object({
@@ -78,8 +77,7 @@ export const calls = {
   invalidate: z.tuple([z.object({ hashes: z.array(z.uint32()).max(4096), hasGap: z.boolean() })]),
   'log.fetch': z.tuple([stamp]),
   'log.head': z.tuple([]),
-  /** A data plane of 0.5.0 can send a fraction as its limit of events. */
-  'log.read': z.tuple([stamp, z.number().positive().transform(Math.ceil).nullable()]),
+  'log.read': z.tuple([stamp, z.int().positive().nullable()]),
   'log.has-both': z.tuple([stamp, stamp]),
   'log.request-check': z.tuple([identifier]),
   'log.search': z.tuple([eventSearch]),

@@ -14,8 +14,8 @@ const floor = z.object({
   counts,
   windows: z.array(counts).max(100).exactOptional(),
   serverId: z.number(),
-  /** Only control planes before 0.9.0 read it. Unless it is -1, they restore counts only on a new server. */
-  storedAt: z.number(),
+  /** Sent until 0.12.0, since a control plane on 0.10.0 requires it. */
+  storedAt: z.number().exactOptional(),
   correctedAt: z.int().nonnegative().exactOptional(),
 })
 

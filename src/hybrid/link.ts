@@ -34,10 +34,10 @@ export const hello = z.object({ version: z.int() })
 export const welcome = z.object({
   name: z.string().max(255),
   hasDatastore: z.boolean(),
-  /** Unique for each run of each control plane. Versions before 0.9.0 send none. */
+  /** Unique for each run of each control plane. */
   run: z.string().max(64).optional(),
-  /** The log position that the control plane has applied. Versions before 0.9.0 omit this field. */
-  position: z.int().optional(),
+  /** The log position that the control plane has applied. */
+  position: z.int(),
 })
 /** `life` is the generation of the data plane's registration. */
 export const introduction = z.object({ name: nodeName, life: z.int().nonnegative() })

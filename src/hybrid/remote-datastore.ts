@@ -1,5 +1,4 @@
 // The interfaces of the datastore on a data plane. Each method is a call to the control plane.
-import { describeError } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
 import type { Keyring } from '../base/keyring.ts'
 import { recordIfSealed } from '../base/sealed-row.ts'
@@ -110,13 +109,8 @@ export function remoteRegistry(calls: Calls, ownName: () => Promise<string>): Ow
     register: (node, replaced) => calls.call('node.register', [node, replaced ?? null]),
     restore: (node, life) => calls.call('node.restore', [node, life]),
     async heartbeat(name, life, applied) {
-      // Control planes of 0.6.0 send no `instance`.
-      const {
-        cluster: id,
-        instance = '',
-        ...result
-      } = await calls.call('node.heartbeat', [name, life, applied])
-      return { ...result, credentials: id === null ? null : { id, secret: '' }, instance }
+      const { cluster: id, ...result } = await calls.call('node.heartbeat', [name, life, applied])
+      return { ...result, credentials: id === null ? null : { id, secret: '' } }
     },
     announce: (...args) => calls.call('node.announce', args),
     leave: (name, life, status) => calls.call('node.leave', [name, life, status]),
@@ -153,11 +147,7 @@ export function remoteSponsor(
   uplink: Pick<Uplink, 'relink' | 'isStuckBefore'>,
 ): RemoteSponsoring {
   return {
-    offer: (terms) =>
-      calls.call('sponsor.offer', [terms]).catch((error) => {
-        if (describeError(error).includes('there is no call')) return 'it runs a version older than 0.8.0'
-        throw error
-      }),
+    offer: (terms) => calls.call('sponsor.offer', [terms]),
     page: ({ name }, page) => calls.call('sponsor.page', [name, page] as Arguments<'sponsor.page'>),
     accept: (...args) => calls.call('sponsor.accept', args),
     eventsAfter: ({ position, digest }) => calls.call('log.fetch', [{ position, digest }]),

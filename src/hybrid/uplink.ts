@@ -217,7 +217,7 @@ export class Uplink {
     else void link.connection.stop()
   }
 
-  async #isAhead({ controlPlane: { run, position = 0 } }: ControlPlaneLink): Promise<boolean> {
+  async #isAhead({ controlPlane: { run, position } }: ControlPlaneLink): Promise<boolean> {
     const isFurther = run !== this.#controlPlaneRun && position > (this.#link?.controlPlane.position ?? 0)
     if (!isFurther || !this.isStuckBefore?.(position)) return false
     await this.#deps.clock.sleep(overdueMs, this.#stopping.signal)

@@ -17,13 +17,10 @@ export function withoutAddedDefaults(fields: Fields, row: Row): Row {
   const added = addedFields(fields)
   if (added.length === 0) return row
   const isDefault = (name: string) => isDeepStrictEqual(row[name], absentValueOf(fields[name] as Field))
-  // If a `config` both lacks a field and has an unknown one, a node treats it as the configuration of a
-  // custom plugin with the same name, and responds with 503 (`isForCustomPlugin`).
-  const hasNewField = added.some(([name, field]) => field.isAdded && !field.wasRequired && !isDefault(name))
   return mapObject(row, (value, name) => {
     const field = added.find(([other]) => other === name)?.[1]
     if (!field) return value
-    if (field.isAdded && isDefault(name) && !(hasNewField && field.wasRequired)) return undefined
+    if (field.isAdded && isDefault(name)) return undefined
     return changeRecords(field, value, withoutAddedDefaults)
   })
 }

@@ -40,7 +40,6 @@ const internalAttributes = [
   'isAdded',
   'hasNewDefault',
   'absentValue',
-  'wasRequired',
   'isWithoutEffect',
   'mayHoldKey',
   'embeds',

@@ -139,10 +139,7 @@ export const credential: Fields = {
   ),
 }
 
-/**
- * The secret with which a consumer signs. Nodes before 0.3.0 cannot read it from a vault
- * (migrations/gateway/0008_secret_references.ts).
- */
+/** The secret with which a consumer signs. */
 export const sharedSecret = text({ auto: true, referenceable: true, format: withoutPartialReference })
 
 const { tags: __, ...untagged } = unchanging

@@ -2,21 +2,18 @@
 // queries a database: lookups such as name to id come in through `References`, and errors.ts formats violated
 // database constraints.
 
-import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../base/clock.ts'
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Listener } from '../base/net/listener.ts'
 import type { ClusterZones } from '../base/net/zones.ts'
 import type { Random } from '../base/random.ts'
-import { isOlderVersion } from '../base/version-order.ts'
 import { withAddedDefaults, withoutAddedDefaults } from './added-fields.ts'
 import { replaceAliases, showAliases } from './aliases.ts'
 import { checkRecord } from './checks/check.ts'
 import { findWarnings, type Warning } from './checks/warnings.ts'
 import { schemaDocument } from './document.ts'
-import { isGroupEntity } from './entities/consumer-groups.ts'
 import { entitiesWith } from './entities/entities.ts'
-import { hasGroups, type PluginType } from './entities/plugins.ts'
+import type { PluginType } from './entities/plugins.ts'
 import { vaultTypes } from './entities/vaults.ts'
 import { Fault, RecordFaults } from './fault.ts'
 import { resolveReferences } from './reference-resolution.ts'
@@ -60,8 +57,6 @@ export interface ModelOptions {
   /** The node's `stream_listen`. Undefined where no node runs. */
   readonly streamListeners?: readonly Listener[] | undefined
   readonly zones?: () => ClusterZones | undefined
-  /** Returns the versions of the registered nodes. Undefined where no node runs. */
-  readonly nodeVersions?: (() => readonly string[]) | undefined
 }
 
 export class GatewayModel {
@@ -74,9 +69,7 @@ export class GatewayModel {
     this.#options = options
     this.secrets = new SecretHasher(options.random)
     const { plugins } = options
-    const core = Object.values(entitiesWith(plugins)).filter(
-      (entity) => !isGroupEntity(entity) || hasGroups(plugins),
-    )
+    const core = Object.values(entitiesWith(plugins))
     const all = [...core, ...plugins.flatMap(({ entities = [] }) => entities)]
     this.entities = new Map(all.map((entity) => [entity.name, entity]))
   }
@@ -160,34 +153,19 @@ export class GatewayModel {
     if (violations) return { kind: 'invalid', faults: violations }
     const unsafe = entity.findUnsafe?.(row, input, old !== undefined)
     if (unsafe && !keepsUnsafe) return { kind: 'invalid', faults: faultsOf(unsafe) }
-    const downgraded = this.#downgrade(entity, row)
     const stored = {
-      ...(downgraded?.row ?? row),
+      ...row,
       ...(old && { id: old.id ?? null }),
       ...this.#updatedAt(shape),
     }
     const crossEntityWarnings = (await entity.warnOfOthers?.(row, undefined)) ?? []
     const warnings = [
       ...(unsafe ? [unsafe] : []),
-      ...(downgraded ? [downgraded.warning] : []),
-      ...findWarnings(shape.fields, downgraded?.row ?? row, nowMs),
+      ...findWarnings(shape.fields, row, nowMs),
       ...crossEntityWarnings,
     ]
     const normalized = entity.normalize?.(stored) ?? stored
     return { kind: 'valid', row: withoutAddedDefaults(shape.fields, normalized), warnings }
-  }
-
-  /** Returns undefined if the row can be stored as it is. */
-  #downgrade(entity: Entity, row: Row): { row: Row; warning: Warning } | undefined {
-    const downgrade = entity.downgradeOf?.(row)
-    if (
-      !downgrade ||
-      !this.#options.nodeVersions?.().some((version) => isOlderVersion(version, downgrade.version))
-    )
-      return undefined
-    const config = downgrade.apply(row.config as JsonObject)
-    if (isDeepStrictEqual(config, row.config)) return undefined
-    return { row: { ...row, config }, warning: { path: ['config'], message: downgrade.warning } }
   }
 
   /** A stored row as responses show it. */

@@ -105,8 +105,6 @@ export interface Field extends Constraints {
   readonly hasNewDefault?: boolean
   /** With `isAdded`, the value of a stored row that lacks the field, if its default has changed since. */
   readonly absentValue?: Json
-  /** With `isAdded`, for a field that a released version has and always stores; see added-fields.ts. */
-  readonly wasRequired?: boolean
   /**
    * True if the field has no effect in Troop. The Admin UI hides it, and the manual lists it below its table.
    */
@@ -298,24 +296,12 @@ export interface Entity extends Shape {
   ) => Promise<readonly { readonly path: readonly string[]; readonly message: string }[]>
   /** Brings the values of a valid row into the form that is stored. */
   readonly normalize?: (row: Row) => Row
-  readonly downgradeOf?: (row: Row) => Downgrade | undefined
 }
 
 export interface UnsafeValue {
   /** Field names, from the row down to the value. */
   readonly path: readonly string[]
   readonly message: string
-}
-
-/**
- * For a plugin's `config` that older versions accepted, but stored in another form. While such a node is
- * registered, it is stored in that form instead of being rejected.
- */
-export interface Downgrade {
-  /** The first version that stores the configuration as it is. */
-  readonly version: string
-  readonly warning: string
-  readonly apply: (config: JsonObject) => JsonObject
 }
 
 export interface HashedField {

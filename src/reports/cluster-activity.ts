@@ -137,9 +137,7 @@ const share = z.object({ count, requests: count })
 const routeTraffic = recentTraffic.extend({
   id: text,
   service: textOrNull.describe("the id of the route's service"),
-  rejections: share.describe(
-    'how many requests the gateway rejected with 4xx; both numbers omit nodes before 0.10.0',
-  ),
+  rejections: share.describe('how many requests the gateway rejected with 4xx'),
 })
 export type RouteTraffic = z.infer<typeof routeTraffic>
 
@@ -271,7 +269,7 @@ const targetState = z.object({
   outages: listOf(outage).describe('the last hour on the first node of `unhealthy_on`, or else on this node'),
   /** The newest failure on the nodes of `unhealthy_on`, or else on any node. It is kept after a recovery. */
   last_failure: addressFailure.extend({ node: text }).exactOptional(),
-  /** Excludes health check probes, and the traffic of nodes that run version 0.2.0. */
+  /** Excludes health check probes. */
   recent: recentTraffic.describe(
     'attempts in the last 5 minutes; an attempt without a response counts as an error',
   ),

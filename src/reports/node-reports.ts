@@ -152,7 +152,7 @@ export const verifyRequest = z.object({
   limitMs: z.number().nonnegative(),
   /**
    * If set, a node that has made progress responds with null after `limitMs`, and expects the next step.
-   * Otherwise, as on nodes before 0.9.0, `limitMs` limits the entire check.
+   * Otherwise, `limitMs` limits the entire check.
    */
   step: verifyStep.optional(),
   /** The nodes to query. Default: all. */

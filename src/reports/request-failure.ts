@@ -52,7 +52,6 @@ const gatewayFailures: Readonly<Record<string, string>> = {
 /** Returns a clause such as `192.0.2.1:80 refused the connection: 502`. */
 export function causeOf({ status, plugin, reason, address, crowded_by: holder }: RequestFailure): string {
   const who = plugin ?? 'Troop'
-  // Nodes that run version 0.2.0 report no reasons.
   if (reason === null && plugin === null && status >= 500) return `Troop reported no reason: ${status}`
   if (reason === null) return `${who} refused it with ${status}`
   if (reason === serviceError) return `${address ?? 'the service'} answered with ${status}`

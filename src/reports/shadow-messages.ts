@@ -13,7 +13,6 @@ const pathCharactersMax = 60
 
 const missingNodeLabels: Readonly<Record<MissingNode['state'], string>> = {
   silent: 'No answer',
-  old: 'Older than 0.6.0',
   busy: 'Busy with another shadow run',
   interrupted: 'Interrupted by a reload or a blocked worker',
   unasked: 'Not asked, as the run ended on the first node',
@@ -38,7 +37,6 @@ export function shadowLines(report: ShadowReport, nameNode: (name: string) => st
     ...(groups.length + guard_changes.length + unjudged.length === 0
       ? [`  ${describeNoDifference(report)}`]
       : []),
-    ...(report.reasons ? [] : ['  The node is too old to compare security plugins, targets and headers.']),
     ...listLine('Not asked, and assumed to let requests pass', assumed),
     ...listLine(
       'Not judged',

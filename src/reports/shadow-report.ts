@@ -19,7 +19,7 @@ export const shadowOptions = z.object({
 })
 export type ShadowOptions = z.infer<typeof shadowOptions>
 
-/** These differences always fail a run. Version 0.6.0 rejects a report that has an unknown kind. */
+/** These differences always fail a run. */
 export const stoppingKinds = ['slow', 'unrouted', 'moved', 'refused', 'admitted', 'unauthenticated'] as const
 const otherKinds = ['status', 'unguarded', 'address', 'path', 'rerouted'] as const
 
@@ -113,17 +113,15 @@ export const shadowFindings = z.object({
   unknown: texts,
   /**
    * The names of those `unknown` plugins that can reject requests, and that the change newly applies to a
-   * request. Version 0.6.0 does not send it.
+   * request.
    */
   unjudged: texts.exactOptional(),
   /** The number of requests that are subject to each new or changed limit, by the id of its row. */
   limited: z.record(text, z.number()).exactOptional(),
-  /** Version 0.8.0 does not send these two fields. */
   skipped_bodies: count.exactOptional(),
   validated: listOf(validatedRequests).exactOptional(),
-  /** Absent before 0.8.0, where a single healthy target counts as enough. */
+  /** These two are sent until 0.12.0, since a run that a node on 0.10.0 leads reads them. */
   checks_thresholds: flag.exactOptional(),
-  /** Absent before 0.10.0, where requests that match no operation have no path. */
   lists_paths: flag.exactOptional(),
   /** The ids of the routes with a compared request, since the last report. */
   routes: texts,
@@ -132,7 +130,7 @@ export type ShadowFindings = z.infer<typeof shadowFindings>
 
 const missingNode = z.object({
   node: text,
-  state: z.enum(['silent', 'old', 'busy', 'interrupted', 'unasked']),
+  state: z.enum(['silent', 'busy', 'interrupted', 'unasked']),
 })
 export type MissingNode = z.infer<typeof missingNode>
 
@@ -159,7 +157,7 @@ export const shadowReport = z.object({
     .describe('the plugins that could not be evaluated and were assumed to allow requests'),
   reasons: listOf(z.object({ code: text, message: text, hint: text }))
     .exactOptional()
-    .describe('why the run did not pass, and what to do next; absent in responses from 0.6.0 nodes'),
+    .describe('why the run did not pass, and what to do next'),
   idle_routes: listOf(reference).describe('the affected routes for which no request was compared'),
 })
 export type ShadowReport = z.infer<typeof shadowReport>

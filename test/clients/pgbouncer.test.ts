@@ -290,7 +290,9 @@ describe('nodes behind PgBouncer in transaction mode', () => {
     // The lock is free between two modules, so either node or both may have migrated.
     expect(first.output + second.output).to.include('Migrating the database')
     const recorded = await test.query('select name from migrations_core_gateway order by name')
-    expect(recorded.map(({ name }) => name)).to.have.members(Object.keys({ ...gatewayMigrations, ...retiredMigrations }))
+    expect(recorded.map(({ name }) => name)).to.have.members(
+      Object.keys({ ...gatewayMigrations, ...retiredMigrations }),
+    )
   })
 
   it('apply a file', async () => {

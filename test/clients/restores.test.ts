@@ -151,33 +151,35 @@ describe('restores under running nodes', () => {
 })
 
 describe('a dump of the last release', () => {
-    it('is restored into an empty database after the upgrade, and served once it is migrated', async function () {
-      await using releases = new AsyncDisposableStack()
-      const cluster = releases.adopt(await KeyedCluster.start(this), (cluster) => cluster.remove())
-      const release = releases.adopt(await checkOutRelease(this, lastRelease.commit), (release) => release.remove())
-      const node = await cluster.addNode()
-      const dump = join(node.dir, 'dump')
-      node.how = { checkout: release.dir }
-      await node.launch()
-      await cluster.configure(node)
-      await cluster.client('pg_dump', '-F', 'custom', '-f', dump, 'gateway')
-      await cluster.kill(node)
-      node.how = {}
-      await node.launch()
-      expect((await node.askGateway('POST', '/consumer_groups', { name: 'later' })).status).to.equal(201)
-      await cluster.settled()
+  it('is restored into an empty database after the upgrade, and served once it is migrated', async function () {
+    await using releases = new AsyncDisposableStack()
+    const cluster = releases.adopt(await KeyedCluster.start(this), (cluster) => cluster.remove())
+    const release = releases.adopt(await checkOutRelease(this, lastRelease.commit), (release) =>
+      release.remove(),
+    )
+    const node = await cluster.addNode()
+    const dump = join(node.dir, 'dump')
+    node.how = { checkout: release.dir }
+    await node.launch()
+    await cluster.configure(node)
+    await cluster.client('pg_dump', '-F', 'custom', '-f', dump, 'gateway')
+    await cluster.kill(node)
+    node.how = {}
+    await node.launch()
+    expect((await node.askGateway('POST', '/consumer_groups', { name: 'later' })).status).to.equal(201)
+    await cluster.settled()
 
-      await cluster.loseDatabase()
-      await cluster.client('pg_restore', '--single-transaction', '-d', 'gateway', dump)
-      await until(async () => (await cluster.conditionOf(node)) === 'outdated')
-      expectCorrectStatuses(await cluster.visit(node))
+    await cluster.loseDatabase()
+    await cluster.client('pg_restore', '--single-transaction', '-d', 'gateway', dump)
+    await until(async () => (await cluster.conditionOf(node)) === 'outdated')
+    expectCorrectStatuses(await cluster.visit(node))
 
-      expect((await cluster.troop(node, 'migrations', 'up')).code).to.equal(0)
-      await cluster.settled()
-      expectCorrectStatuses(await cluster.visit(node))
-      expect((await node.askGateway('GET', '/consumer_groups/later')).status).to.equal(404)
-    })
+    expect((await cluster.troop(node, 'migrations', 'up')).code).to.equal(0)
+    await cluster.settled()
+    expectCorrectStatuses(await cluster.visit(node))
+    expect((await node.askGateway('GET', '/consumer_groups/later')).status).to.equal(404)
   })
+})
 
 async function copiesSetAside({ dir }: NodeProcess): Promise<string[]> {
   const parent = join(dir, 'work', 'copy-set-aside')

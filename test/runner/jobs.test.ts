@@ -1,7 +1,7 @@
 import { globSync } from 'node:fs'
 import { expect } from 'chai'
 import { root } from '../support/sources.ts'
-import { jobsOf, startsLastRelease, shardOf } from './jobs.ts'
+import { jobsOf, shardOf, startsLastRelease } from './jobs.ts'
 import { releaseParts } from './release-parts.ts'
 
 describe('the suites', () => {

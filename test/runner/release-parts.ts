@@ -306,7 +306,7 @@ const parts: Readonly<Record<string, Part>> = {
     files: [
       'system/upgrades/*',
       'system/admin/{closed-rows,request-reports}',
-      'system/plugins/session-claims',
+      'system/plugins/{custom-names,session-claims}',
       'system/cli/access-status',
       'system/node/kong-import',
     ],

@@ -86,7 +86,8 @@ const env = {
 const warmUp = [process.execPath, join(import.meta.dirname, 'warm-up.ts')]
 await Promise.all([
   run('the first node', warmUp),
-  jobs.some(startsLastRelease) && run(`the first node of ${lastRelease.version}`, [...warmUp, lastRelease.commit]),
+  jobs.some(startsLastRelease) &&
+    run(`the first node of ${lastRelease.version}`, [...warmUp, lastRelease.commit]),
 ])
 const queue = jobs.filter((job) => !runsAlone(job))
 const finished: FinishedJob[] = []

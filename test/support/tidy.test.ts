@@ -9,6 +9,7 @@ import {
   gatewayMigrations,
   requirements,
 } from '../../migrations/migrations.ts'
+import { isOlderVersion } from '../../src/base/version-order.ts'
 import { features } from '../../src/features/features.ts'
 import { gatewayPlugins } from '../../src/plugins/shipped/plugins.ts'
 import { settingsList } from '../../src/settings/settings.ts'
@@ -54,6 +55,15 @@ describe('the repository', () => {
       const numbered = readdirSync(join(root, 'migrations', module)).filter((name) => /^\d/.test(name))
       expect(numbered).to.have.members(Object.keys(migrations).map((key) => `${key}.ts`))
     }
+  })
+
+  it('has no code that was to stay only until this version', () => {
+    const expired = sources.flatMap(({ path, text }) =>
+      [...text.matchAll(/until[\s/*]+(\d+\.\d+\.\d+)/gi)]
+        .filter(([, until]) => !isOlderVersion(version, String(until)))
+        .map(([mark]) => `${path}: ${mark}`),
+    )
+    expect(expired).to.deep.equal([])
   })
 
   it('says what older nodes do with each new field, value and plugin ("Add a field" in contributing.md)', async () => {

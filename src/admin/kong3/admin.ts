@@ -52,7 +52,7 @@ export interface GatewayAdminOptions
     CopyReadOptions,
     ShadowOptions,
     Pick<ServiceOptions, 'runInChildProcess' | 'spoolDir'>,
-    Pick<ModelOptions, 'plugins' | 'streamListeners' | 'zones' | 'nodeVersions'> {
+    Pick<ModelOptions, 'plugins' | 'streamListeners' | 'zones'> {
   /**
    * Masks secrets in events. Covers the entities of Kong 3, of Kong 0.8 and of plugins, since events can be
    * about any of them.

@@ -12,10 +12,9 @@ import { isUuid } from '../../model/tables/uuid.ts'
 const maxItemKeys = 16
 
 /**
- * The path of a row is a subject, and the only one that nodes before 0.8.0 lock. The entire POST request is a
- * subject too if the row has a unique key that is not itself a subject: unique constraints are deferrable, so
- * concurrent inserts of one value could otherwise deadlock. Other equal POSTs, such as those that generate
- * keys, can share a commit.
+ * The path of a row is a subject. The entire POST request is a subject too if the row has a unique key that
+ * is not itself a subject: unique constraints are deferrable, so concurrent inserts of one value could
+ * otherwise deadlock. Other equal POSTs, such as those that generate keys, can share a commit.
  *
  * @param itemField  the field of a POST's body whose values complete the paths of the new rows
  */

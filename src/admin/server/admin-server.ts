@@ -25,7 +25,7 @@ import { requireRight } from './rights.ts'
 import type { Information } from './routes/information.ts'
 
 export interface OpenServerOptions extends Pick<AccessControlOptions, 'logger' | 'clock' | 'hasSignIn'> {
-  /** Troop's version, e.g. `0.1.0`. */
+  /** Troop's version, e.g. `0.11.0`. */
   readonly version: string
   readonly random: Random
 }

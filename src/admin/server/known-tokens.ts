@@ -28,8 +28,8 @@ export class KnownTokens {
   constructor({ tokens, readTokens }: TokenOptions) {
     // The first match counts, so a token that is in both lists can only read.
     this.#tokens = [
-      ...readTokens.flatMap((text) => acceptedForms(text, true)),
-      ...tokens.flatMap((text) => acceptedForms(text, false)),
+      ...readTokens.map((text) => knownTokenOf(text, true)),
+      ...tokens.map((text) => knownTokenOf(text, false)),
     ]
   }
 
@@ -64,14 +64,9 @@ export function presentedToken({ headers }: IncomingMessage): string {
   )
 }
 
-/**
- * Up to 0.4.0, `mira@example.com:secret` was one token without a name, so its owner may still send the entire
- * string.
- */
-function acceptedForms(text: string, isReader: boolean): KnownToken[] {
+function knownTokenOf(text: string, isReader: boolean): KnownToken {
   const { name, secret } = parseAdminToken(text)
-  const forms = name?.includes('@') ? [secret, text] : [secret]
-  return forms.map((form) => ({ name, isReader, digest: digestOf(form) }))
+  return { name, isReader, digest: digestOf(secret) }
 }
 
 function digestOf(token: string): Buffer {

@@ -33,7 +33,7 @@ export interface StoredCopy {
   readonly purged?: readonly string[]
   /** See `RepairAnnouncer.pending`. */
   readonly unannounced?: readonly string[]
-  /** Absent until the copy has applied an event, and in copies of versions before 0.9.0. */
+  /** Absent until the copy has applied an event. */
   readonly lastChange?: LastChange | undefined
 }
 

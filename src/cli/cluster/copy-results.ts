@@ -1,5 +1,5 @@
 // Runs the steps that compare the local copies of all nodes with Postgres, and adds up their results.
-import { codeOf, describeError } from '../../base/errors.ts'
+import { describeError } from '../../base/errors.ts'
 import {
   type CopyCursor,
   type CopyStep,
@@ -40,8 +40,6 @@ export async function compareCopies(
       from = next
     } while (from)
   } catch (error) {
-    const isOld = codeOf(error) === 'control-unknown'
-    if (isOld) return () => notCompared('the command was run on a node older than 0.9.0')
     return (node) => add(totals.get(node) ?? absent, { error: describeError(error) })
   }
   return (node) => totals.get(node) ?? absent

@@ -14,7 +14,6 @@ import {
 import { shadowLines } from '../../reports/shadow-messages.ts'
 import { type AdminAccess, callAdmin, failureOf } from '../admin-client.ts'
 import { shellWord } from '../dev/shell.ts'
-import { AdminFailed } from '../errors.ts'
 import { isTerminal, Printer } from '../printer.ts'
 import { Progress } from '../progress.ts'
 import { timeoutFlag } from '../timeout-flag.ts'
@@ -24,7 +23,6 @@ import { ChangeWatch } from './change-watch.ts'
 import { confirmAfterShadow, confirmOperation } from './confirmation.ts'
 import { printErrorLines, printErrors, withSkipUnknownHint } from './error-list.ts'
 import { messageFlag } from './message-flag.ts'
-import { maskForOlderNodes } from './older-plans.ts'
 import { type WatchReport, watchExitCodes, watchLines } from './watch-report.ts'
 
 export const laggingExitCode = 3
@@ -122,7 +120,7 @@ export abstract class ApplyingCommand extends TroopCommand {
   ): Promise<ConfigurationReport> {
     const act = shadow ? `Comparing live requests with the plan for ${formatDuration(shadow)}` : 'Planning'
     if (shadow && !json && !isTerminal(process.stderr)) this.printer.plain(`${act} …`)
-    const plan = await requestReport(
+    return requestReport(
       admin,
       '/config/plan',
       {
@@ -135,10 +133,6 @@ export abstract class ApplyingCommand extends TroopCommand {
       act,
       configurationReport,
     )
-    if (!shadow || (strict ? plan.shadow?.reasons : plan.shadow) || plan.outcome === 'refused') return plan
-    const [flag, version] = strict ? ['--strict', '0.7.0'] : ['--shadow', '0.6.0']
-    const hint = `nothing was changed; upgrade that node, or use --admin to select one with ${version} or newer`
-    throw new AdminFailed(admin.url, `the node's version does not support ${flag}`, undefined, hint)
   }
 
   async #prepareWatch(admin: AdminAccess, flags: ApplyOptions): Promise<ChangeWatch | undefined> {
@@ -281,7 +275,7 @@ export async function requestReport<Report extends Pick<ConfigurationReport, 'ch
   try {
     const reply = await callAdmin(admin, path, { body, accepts: reportStatuses })
     const { data } = schema.safeParse(reply.body)
-    if (data) return { ...data, changes: maskForOlderNodes(data.changes, reply.headers, body) }
+    if (data) return data
     throw failureOf(admin.url, reply)
   } finally {
     progress?.stop()

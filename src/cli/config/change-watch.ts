@@ -18,7 +18,7 @@ import {
 } from '../../reports/configuration-change.ts'
 import { type UndoReport, undoReport } from '../../reports/undo.ts'
 import { type AdminAccess, callAdmin } from '../admin-client.ts'
-import { AdminFailed, CannotWatch } from '../errors.ts'
+import { AdminFailed } from '../errors.ts'
 import { untilInterrupted } from '../interrupt.ts'
 import { isTerminal, type Printer } from '../printer.ts'
 import { Progress } from '../progress.ts'
@@ -58,12 +58,10 @@ export class ChangeWatch {
   /**
    * Reads the responses of the time before a change.
    * @throws {AdminFailed}
-   * @throws {CannotWatch}
    */
   static async prepare(options: ChangeWatchOptions): Promise<ChangeWatch> {
     const { admin } = options
-    const { status, body } = await callAdmin(admin, '/cluster/traffic/responses', { accepts: [404] })
-    if (status === 404) throw new CannotWatch(admin.url)
+    const { body } = await callAdmin(admin, '/cluster/traffic/responses')
     return new ChangeWatch(options, body as ResponseList)
   }
 

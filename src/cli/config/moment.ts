@@ -3,9 +3,7 @@
 import { Errors, Flags } from '@oclif/core'
 import { systemClock } from '../../base/clock.ts'
 import { parseDuration } from '../../base/duration.ts'
-import { TroopError } from '../../base/errors.ts'
 import type { Moment } from '../../reports/configuration-change.ts'
-import { type AdminAccess, callAdmin } from '../admin-client.ts'
 
 export const momentForms = 'a change number (10432), an age (2h, 3d) or a time (21:40, 2026-03-01 21:40)'
 
@@ -51,13 +49,4 @@ export function localTime(atMs: number, nowMs: number): string {
 
 export function localDate(atMs: number): string {
   return new Date(atMs - new Date(atMs).getTimezoneOffset() * 60_000).toISOString().slice(0, 10)
-}
-
-/** A node before 0.3.0 ignores a moment, and would respond with the current configuration. */
-export async function requireHistory(admin: AdminAccess): Promise<void> {
-  const { status } = await callAdmin(admin, '/history?until=0', { accepts: [404] })
-  if (status === 404)
-    throw new TroopError('past-unknown', `the node at ${admin.url} does not support history queries`, {
-      hint: 'use the admin_listen address of a node running 0.3.0 or later',
-    })
 }

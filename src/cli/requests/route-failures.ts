@@ -36,11 +36,9 @@ export async function readRouteFailures(
   route: string,
   nowMs: number,
 ): Promise<RouteFailures | undefined> {
-  // Nodes before 0.5.0 do not support filters.
-  const { body } = await callAdmin(admin, '/cluster/refusals?service_errors=true')
-  const failed = (body as FailureList).data.filter(
-    (request) => request.route?.id === route && request.status >= 500 && nowMs - request.at < recentMs,
-  )
+  const query = { service_errors: true, route, status: '5xx' }
+  const { body } = await callAdmin(admin, withQuery('/cluster/refusals', query))
+  const failed = (body as FailureList).data.filter(({ at }) => nowMs - at < recentMs)
   if (failed.length === 0) return undefined
   const { recent } = (await callAdmin(admin, withQuery('/cluster/traffic', { route }))).body as Traffic
   return {

@@ -80,7 +80,7 @@ export class CopyDetector {
     const isReplaced = await identity.separate(generateKey(random))
     if (!isReplaced) return
     const dropped = running.map(({ name }) => name)
-    // Expected after an update from version 0.1.0, which recorded no server. Then no nodes are dropped.
+    // Expected for a database stored by 0.1.0, which recorded no server. Then no nodes are dropped.
     const level = dropped.length > 0 ? 'warn' : 'info'
     logger[level]('datastore may be a copy: it now has a cluster id and a secret of its own', { dropped })
   }

@@ -88,9 +88,7 @@ export class PostgresRegistry implements Registry {
     return { ...row, credentials: this.#decrypt(row.credentials) }
   }
 
-  /**
-   * A node that is downgraded to 0.5.0 leaves the column as it is, so the announcement includes its version.
-   */
+  /** The announcement includes the version, so that it does not count after a restart with another one. */
   async announce(name: string, life: Position, announcement: Announcement): Promise<void> {
     await sql`
       update nodes set announcement = ${JSON.stringify(announcement)}::jsonb || jsonb_build_object('version', version)

@@ -97,12 +97,6 @@ export class Roster {
     return [...nodes.values()]
   }
 
-  /** Returns the versions of the registered nodes that writes count. */
-  versions(): string[] {
-    const counted = [...this.#entries.values()].filter((entry) => !entry.hasLeft && this.counts(entry))
-    return [...new Set(counted.flatMap(({ version }) => version ?? []))]
-  }
-
   dataPlanes(): Registration[] {
     return [...this.#entries.values()].filter(({ name }) => isDataPlane(name))
   }

@@ -30,7 +30,7 @@ const lockedTables = sql`(
 
 const activation = '(select coalesce(max(id), 0) from datastore_keyring)'
 
-/** @param hasKeyring  false for a datastore from before 0.5.0 */
+/** @param hasKeyring  false for a datastore stored by 0.4.0 or older */
 export function currentFingerprint(hasKeyring: boolean): RawBuilder<string> {
   return sql<string>`(
   select concat_ws(' ', ${sql.raw(tables)}, lowest, highest, ${sql.raw(triggers('lowest', 'highest'))},

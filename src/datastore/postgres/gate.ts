@@ -27,7 +27,7 @@ export interface Inspection {
   readonly isWanted: boolean
   /** The id of the key that seals its secrets. */
   readonly keyId?: string | null
-  /** True for a standby, or by a setting. Control planes of 0.5.0 do not report it. */
+  /** True for a standby, or by a setting. */
   readonly isReadOnly?: boolean
   /** Changes when the datastore is replaced, loses a trigger, or gets another key. */
   readonly fingerprint: string

@@ -4,7 +4,13 @@
 import { CompiledQuery, sql } from 'kysely'
 import type { Migration } from 'kysely/migration'
 import { readOlderNodes } from '../../../migrations/gateway/older-nodes.ts'
-import { coreMigrations, datastoreMigrations, gatewayMigrations, oldestVersion, retiredMigrations } from '../../../migrations/migrations.ts'
+import {
+  coreMigrations,
+  datastoreMigrations,
+  gatewayMigrations,
+  oldestVersion,
+  retiredMigrations,
+} from '../../../migrations/migrations.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import { packageVersion } from '../../base/os/version.ts'

@@ -38,7 +38,6 @@ export const indexBuildMarker = '/* troop: index of the log */'
 /** Schema changes may take long. */
 const settings = { statement_timeout: 0, lock_timeout: lockTimeoutMs }
 
-/** Versions 0.1.0 and 0.2.0 lock the same key for their session. Both kinds of lock exclude each other. */
 const key = sql`hashtextextended(concat('troop:migrations:', current_schema()), 0)`
 
 /**

@@ -34,8 +34,8 @@ export const missingPart = sql<string | null>`(
   order by kind <> 'table', "table", kind, name limit 1)`
 
 /**
- * Like `missingPart`, for a datastore from before 0.4.0, which has no `datastore_parts`. It relies on every
- * core table having a primary key.
+ * Like `missingPart`, for a datastore stored by 0.3.0 or older, which has no `datastore_parts`. It relies on
+ * every core table having a primary key.
  */
 export const missingBasicPart = sql<string | null>`(
   select concat('the ', kind, ' of ', "table") from (

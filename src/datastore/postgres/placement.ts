@@ -19,8 +19,8 @@ export interface Schemas {
 
 /**
  * Kong records its migrations in `schema_meta`, and did so in `schema_migrations` before 0.15. Troop is
- * recognized by an SQL function, since a failed start of 0.1.0 leaves its empty migrations table behind. The
- * query runs on old servers too, which are rejected later with a better message.
+ * recognized by an SQL function, since a database stored by 0.1.0 may have only an empty migrations table.
+ * The query runs on old servers too, which are rejected later with a better message.
  */
 export const schemasQuery = `select current_schemas(false)::text[] as path,
   array(select nspname::text from pg_class c

@@ -97,7 +97,6 @@ export class ClusterActivity implements ActivityView {
     const data = cluster.members().map((member) => {
       const { address, role, zone, sponsor, version, uptimeMs, applied, lag, freshnessMs, load, copy } =
         byName.get(member.name) ?? {}
-      // Version 0.1.0 reports no uptime.
       const answers = (uptimeMs ?? freshnessMs) != null
       return {
         ...this.#stateOf(member),

@@ -29,7 +29,7 @@ import {
 } from '../../reports/configuration-change.ts'
 import { FileWatch } from './file-watch.ts'
 
-export interface FileApplierOptions extends Pick<ModelOptions, 'streamListeners' | 'nodeVersions'> {
+export interface FileApplierOptions extends Pick<ModelOptions, 'streamListeners'> {
   /** Files and directories. */
   readonly names: readonly string[]
   /** The text of one more file. */
@@ -181,17 +181,8 @@ export class FileApplier {
    * @throws {FilesRefused} {DatastoreAway}
    */
   async #apply(watched: readonly NamedFile[], isStart = false): Promise<readonly string[]> {
-    const {
-      plugins,
-      store,
-      node,
-      reading,
-      services,
-      runInChildProcess,
-      streamListeners,
-      nodeVersions,
-      capabilities,
-    } = this.#options
+    const { plugins, store, node, reading, services, runInChildProcess, streamListeners, capabilities } =
+      this.#options
     const { clock, random } = services
     const files = [...watched, ...inlineFiles(this.#options.text)]
     const request = configurationRequest.parse({ ...readContents(files, reading.env), ...reading })
@@ -200,7 +191,7 @@ export class FileApplier {
       .update(JSON.stringify([texts, request.environment]))
       .digest('hex')
     this.#digest = digest
-    const model = new GatewayModel({ plugins: plugins(), clock, random, streamListeners, nodeVersions })
+    const model = new GatewayModel({ plugins: plugins(), clock, random, streamListeners })
     const inThisThread = { model, clock, random, store, capabilities }
     let { run } = createRunner({ ...inThisThread, runInChildProcess, memory: this.#options.memory })
     const characters = maxExpandedSize(request.files)

@@ -43,7 +43,7 @@ const keyringQuery = new QueryDefinition('keyring', z.object({}), keyringReply)
 
 type KeyringReply = z.infer<typeof keyringReply>
 
-/** By registered node; undefined for a node that does not reply, or is older than 0.5.0. */
+/** By registered node; undefined for a node that does not reply. */
 type NodeReplies = ReadonlyMap<string, KeyringReply | undefined>
 
 export function keyringHandlers(keyring: Keyring, plugins: () => readonly Plugin[]): QueryHandlers {

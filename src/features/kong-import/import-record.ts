@@ -11,7 +11,7 @@ export interface ImportRecord {
   readonly schema: string | null
   /** The digest of Kong's entities; null if they had changed before the record was written. */
   readonly kong: string | null
-  /** The digest of the gateway's entities; null after an import by 0.4.0, which left no record. */
+  /** The digest of the gateway's entities; null for an import stored by 0.4.0, which has no record. */
   readonly own: string | null
 }
 

@@ -95,7 +95,6 @@ export class CorrectionLock {
       ])
   }
 
-  /** Nodes before 0.10.0 do not reply. */
   #send(request: z.input<typeof lockRequest>): Promise<Map<string, boolean | undefined>> {
     return lockQuery.queryAll(this.#cluster, request, {
       isReport: true,

@@ -10,10 +10,8 @@ import type { PeriodUsages, UsageCorrection, UsageReport } from '../../model/lim
 export interface NodeUsage {
   /** Empty for a node without a proxy. */
   readonly periods: PeriodUsages
-  /** See `UsageReport`. Absent before 0.10.0. */
-  readonly correctedAt?: readonly number[] | undefined
-  /** True for a node on 0.8.0. It queries only one worker, and restores old counts after any reconnection. */
-  readonly isOutdated: boolean
+  /** See `UsageReport`. */
+  readonly correctedAt: readonly number[]
 }
 
 /** By node; undefined for a node that has not replied. */
@@ -32,7 +30,7 @@ export interface CorrectionRounds {
   /** True to write nothing if a reset finds no count, since the caller's name may be a mistaken secret. */
   readonly isNameUnverified: boolean
   queryAllWorkers(repetition?: Repetition): Promise<NodeUsages>
-  correct(before: NodeUsages): Promise<Omit<NodeUsage, 'isOutdated'> | null | undefined>
+  correct(before: NodeUsages): Promise<NodeUsage | null | undefined>
   /** Returns the nodes that use the same store as the one that `correct` has chosen. */
   findNodesOfStore(before: NodeUsages): Promise<readonly string[]>
 }
@@ -52,9 +50,9 @@ export async function correctSharedUsage(
     return { periods: usages.find(hasCounts)?.periods ?? {}, delivery: deliveryOf(before), isUnused: true }
   const corrected = await rounds.correct(before)
   if (!corrected) return undefined
-  const after = await rounds.queryAllWorkers({ correction, correctedAt: corrected.correctedAt ?? [] })
+  const after = await rounds.queryAllWorkers({ correction, correctedAt: corrected.correctedAt })
   const nodes = [...after.keys()]
-  const current = nodes.filter((node) => [before, after].every((all) => all.get(node)?.isOutdated === false))
+  const current = nodes.filter((node) => [before, after].every((all) => all.get(node)))
   const uncertain = hasSingleStore ? [] : current.filter((node) => mayLackCorrection(after.get(node)))
   const sharing = uncertain.length > 0 ? await rounds.findNodesOfStore(before) : []
   const confirmed = new Set(current).difference(new Set(uncertain).difference(new Set(sharing)))
@@ -62,9 +60,9 @@ export async function correctSharedUsage(
   return { periods: corrected.periods, delivery, isUnused: isUnused(before) }
 }
 
-/** A node on 0.9.0 reports no time, and neither does a store without markers. */
+/** A store without markers reports no time. */
 function mayLackCorrection(usage: NodeUsage | undefined): boolean {
-  return hasCounts(usage) && (usage.correctedAt?.includes(0) ?? true)
+  return hasCounts(usage) && usage.correctedAt.includes(0)
 }
 
 /**
@@ -81,14 +79,9 @@ export function mergeReports(reports: readonly UsageReport[]): UsageReport {
   return { periods: highest?.periods ?? {}, correctedAt: correctedAt ?? [] }
 }
 
-/**
- * Returns the newest node that has reached the counters and understands the correction. A node on 0.9.0 does
- * not report the time for the third round. One on 0.8.0 reaches only ai-budget, and lacks `periods`.
- */
-export function chooseCorrector(usages: NodeUsages, { periods }: UsageCorrection): string | undefined {
-  const find = (fits: (usage: NodeUsage) => unknown) =>
-    [...usages].find(([, usage]) => hasCounts(usage) && fits(usage))?.[0]
-  return find((usage) => usage.correctedAt) ?? find((usage) => !usage.isOutdated) ?? find(() => !periods)
+/** Returns a node that has reached the counters. */
+export function chooseCorrector(usages: NodeUsages): string | undefined {
+  return [...usages].find(([, usage]) => hasCounts(usage))?.[0]
 }
 
 /** True if nodes have read the counter, and none of them has found a count. */

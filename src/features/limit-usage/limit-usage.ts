@@ -27,24 +27,14 @@ const params = z.object({
   caller: z.string(),
   subjects: z.record(z.string(), z.string()).optional(),
   correction: usageCorrection.optional(),
-  /**
-   * The workers to query. Nodes on 0.8.0 neither send nor read this field, and reply with the bare periods.
-   */
-  workers: z.enum(['one', 'all']).optional(),
-  /** Nodes before 0.10.0 ignore it. They would apply a `correction` once for each worker. */
+  workers: z.enum(['one', 'all']),
   repetition: z.object({ correction: usageCorrection, correctedAt: correctionTimes }).optional(),
 })
 
 type UsageParams = z.output<typeof params>
 
-const usageReply = z.union([
-  z
-    .object({ periods: periodUsages, correctedAt: correctionTimes.optional() })
-    .transform((report) => ({ ...report, isOutdated: false })),
-  periodUsages.transform((periods) => ({ periods, isOutdated: true })),
-])
+const usageReply = z.object({ periods: periodUsages, correctedAt: correctionTimes })
 
-/** The name dates from 0.8.0, which replies only for ai-budget. */
 const usageQuery = new QueryDefinition('token-usage', params, usageReply)
 
 const noCounts: UsageReport = { periods: {}, correctedAt: [] }
@@ -93,15 +83,14 @@ export const limitUsage = defineFeature(({ setup, agent, workers, services }): F
   }
 
   const correct = async (usageParams: UsageParams, before: NodeUsages) => {
-    const node = hasProxy ? undefined : chooseCorrector(before, usageParams.correction ?? {})
+    const node = hasProxy ? undefined : chooseCorrector(before)
     if (!node) return queryLocallyAsFallback(usageParams)
     const replies = await usageQuery.queryAll(cluster, usageParams, { only: ({ name }) => name === node })
-    // A data plane cannot correct a count in Postgres if its own control plane is on 0.8.0.
     return replies.get(node) ?? queryLocallyAsFallback(usageParams)
   }
 
-  /** Writes a random count to the store, which any version can read back. */
-  const findNodesOfStore = async (counter: UsageParams, before: NodeUsages) => {
+  /** Writes a random count to the store, and returns the nodes that read it back. */
+  const findNodesOfStore = async (counter: Omit<UsageParams, 'workers'>, before: NodeUsages) => {
     const probe = { ...counter, caller: probeOf(counter.caller) }
     const spent = 1 + Math.floor(services.random.fraction() * 2 ** 30)
     await correct({ ...probe, correction: { spent }, workers: 'one' }, before)
@@ -146,8 +135,7 @@ export const limitUsage = defineFeature(({ setup, agent, workers, services }): F
 
   const usageAnswers = usageQuery.handleWith(async (usageParams) => {
     const hasRecords = hasProxy || (usageParams.workers === 'all' && readHere.has(usageParams.plugin))
-    const report = hasRecords ? await queryLocally(usageParams) : noCounts
-    return report && (usageParams.workers ? report : report.periods)
+    return hasRecords ? queryLocally(usageParams) : noCounts
   })
 
   return {

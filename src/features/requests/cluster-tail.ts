@@ -5,7 +5,6 @@
 // reported in a `node` event.
 
 import type { Cluster } from '../../cluster/cluster.ts'
-import { isUnknownMethod } from '../../cluster/query-definition.ts'
 import { loggedRequestOf, type NodeState } from '../../reports/request-record.ts'
 import { roundRecordsMax, type TailBatch, tailMethod, tailReply } from './node-watches.ts'
 import type { RequestTail, TailOptions } from './request-stream.ts'
@@ -64,7 +63,7 @@ export class ClusterTail implements RequestTail {
     node.isCallPending = true
     const reply = await this.#cluster.call(name, tailMethod, params).then(
       (value) => tailReply.safeParse(value).data ?? 'silent',
-      (error) => (isUnknownMethod(error) ? 'old' : 'silent'),
+      () => 'silent' as const,
     )
     node.isCallPending = false
     if (typeof reply === 'object') this.#takeBatch(name, node, reply)

@@ -17,9 +17,8 @@ import { fitMessage } from './record-messages.ts'
 import type { RequestSelection } from './request-stream.ts'
 
 const params = z.object({
-  /** Nodes of 0.2.0 do not request service errors, and would show them as the gateway's own responses. */
-  withServiceErrors: z.boolean().default(false),
-  filter: requestFilter.default({}),
+  withServiceErrors: z.boolean(),
+  filter: requestFilter,
 })
 const failuresQuery = new QueryDefinition('refusals', params, z.array(requestRecord))
 
@@ -38,10 +37,7 @@ export async function findFailures(
     { withServiceErrors, filter },
     { isReport: true, only },
   )
-  // Nodes before 0.5.0 do not filter.
-  const data = [...replies].flatMap(([node, records = []]) =>
-    records.filter((record) => matchesFilter(filter, record)).map((record) => ({ ...record, node })),
-  )
+  const data = [...replies].flatMap(([node, records = []]) => records.map((record) => ({ ...record, node })))
   return {
     data: data.reverse().sort((one, other) => other.at - one.at),
     unanswered: deliveryOf(replies).lagging,

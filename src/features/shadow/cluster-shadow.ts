@@ -5,7 +5,6 @@ import type { Clock } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { aliveByAge } from '../../cluster/membership/member.ts'
-import { isUnknownMethod } from '../../cluster/query-definition.ts'
 import type { ShadowFindings, ShadowReport } from '../../reports/shadow-report.ts'
 import { type ShadowCall, type ShadowReply, shadowMethod, shadowReply } from './node-shadow.ts'
 import { type ShadowedNode, type SummaryOptions, summaryOf } from './shadow-summary.ts'
@@ -111,7 +110,7 @@ export class ClusterShadow {
       const { state, findings }: Omit<ShadowedNode, 'name'> = await cluster
         .call(node.name, shadowMethod, { id, call })
         .then((value): ShadowReply => shadowReply.parse(value))
-        .catch((error) => ({ state: isUnknownMethod(error) ? 'old' : 'silent' }) as const)
+        .catch(() => ({ state: 'silent' }) as const)
       node.state = state
       if (findings) this.#recordFindings(node, findings)
       if ((state !== 'silent' && state !== 'stalled') || misses === missesMax || this.#hasEnded) return

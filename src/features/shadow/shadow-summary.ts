@@ -3,7 +3,7 @@
 import type { ShadowPlan } from '../../admin/declarative/planning/shadow-plan.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { ShadowTally } from '../../proxy/dry-run/shadow-tally.ts'
-import { lacksOperation, sectionOf } from '../../reports/shadow-groups.ts'
+import { sectionOf } from '../../reports/shadow-groups.ts'
 import type { MissingNode, ShadowFindings, ShadowOptions, ShadowReport } from '../../reports/shadow-report.ts'
 import type { ShadowReply } from './node-shadow.ts'
 import { findUntestedChanges, outcomeOf, reasonsToStop } from './shadow-outcome.ts'
@@ -40,17 +40,10 @@ export function summaryOf(
   const isCutShort = nodes.some(({ state, findings }) => findings && state !== 'running')
   const isConclusive =
     answered > 0 && compared > 0 && !isCutShort && unanswered.every(({ state }) => state !== 'interrupted')
-  const older = nodes.filter(({ findings }) => findings?.compared && !findings.unjudged)
-  const olderGaps = older.map(
-    ({ name }) => `targets, limits and headers on ${name}, which is older than 0.7.0`,
-  )
-  const needsNewNodes = choices.strict || plan.changesTargets || plan.risks.length > 0
   const risks = [...plan.risks, ...plan.keptLimits]
   const unjudged = [
     ...findUntestedChanges(risks, findings, plugins, (limitId) => rateAt(limitId, nodes)),
     ...validatorGaps(changedValidators(plan, plugins), findings),
-    ...(needsNewNodes ? olderGaps : []),
-    ...uncheckedThresholds(plan, nodes),
   ]
   return {
     ...outcomeOf([
@@ -71,8 +64,6 @@ export function summaryOf(
     assumed: unknown.toSorted(),
     not_judged: [
       ...plan.notJudged,
-      ...olderGaps,
-      ...unlistedPaths(nodes),
       ...unknown.toSorted().map((name) => `the answers of ${name}`),
       ...(waiting > 0 ? [`${waiting} of the requests, whose routes got no turn`] : []),
       ...(skippedBodies > 0 ? [`${skippedBodies} of the bodies, which were too large or incomplete`] : []),
@@ -90,19 +81,6 @@ function rateAt(limitId: string, nodes: readonly ShadowedNode[]): number {
     if (observedMs) perSecond += (nodeRequests * 1000) / observedMs
   }
   return requests > 1 ? (perSecond * (requests - 1)) / requests : 0
-}
-
-function uncheckedThresholds({ underThreshold }: ShadowPlan, nodes: readonly ShadowedNode[]): string[] {
-  const older = nodes.filter(({ findings }) => findings?.compared && !findings.checks_thresholds)
-  if (older.length === 0) return []
-  const where = `on nodes older than 0.8.0 (${older.map(({ name }) => name).join(', ')})`
-  return underThreshold.map((name) => `the health threshold of upstream ${name} ${where}`)
-}
-
-function unlistedPaths(nodes: readonly ShadowedNode[]): string[] {
-  return nodes
-    .filter(({ findings }) => findings?.groups.some(lacksOperation) && !findings.lists_paths)
-    .map(({ name }) => `which paths match no operation on ${name}, which is older than 0.10.0`)
 }
 
 /** The groups that stop the change come first. Within a section, the larger ones do. */

@@ -80,7 +80,7 @@ function accessOf(config: Config): Record<string, unknown> {
 
 function membersOf(conf: SignInConf): unknown[] {
   const { issuer, clientId, clientSecret, scopes, adminClaim, groupsClaim, roles } = conf
-  // Without the flag, the result must equal that of 0.5.0.
+  // Nodes compare digests of this list, so the previous release must compute the same one.
   const rules = [...roles.map(String), ...(conf.onlyMappedRoles ? ['only mapped'] : [])]
   return [issuer, clientId, clientSecret, asSet(scopes), adminClaim, groupsClaim, asSet(rules)]
 }

@@ -15,7 +15,7 @@ import {
 /** Reading the epoch also deletes expired markers, so it is repeated after this many statements. */
 const statementsPerRead = 100_000
 
-/** How long a replaced row stays. Control planes on 0.9.0 take a missing row for a loss. */
+/** How long a replaced row stays. */
 const retiredSeconds = 7200
 
 export class PostgresMarker {

@@ -36,11 +36,3 @@ export const memberships: Entity = {
     ),
   },
 }
-
-/**
- * Custom plugins could declare these names before 0.4.0. A gateway with such a plugin keeps its entity, and
- * has no groups.
- */
-export function isGroupEntity({ name }: { readonly name: string }): boolean {
-  return name === consumerGroups.name || name === memberships.name
-}

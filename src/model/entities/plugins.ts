@@ -3,7 +3,7 @@ import type { ParseMemory } from '../../base/parsing/parse-memory.ts'
 import { Fault, RecordFaults } from '../fault.ts'
 import type { PluginTraits } from '../plugin-traits.ts'
 import type { References } from '../references.ts'
-import type { Downgrade, Entity, Fields, RequirePrepared, Shape } from '../schema.ts'
+import type { Entity, Fields, RequirePrepared, Shape } from '../schema.ts'
 import {
   concernsRequests,
   failsOnStreams,
@@ -12,7 +12,6 @@ import {
   type StreamRole,
   streamConflict,
 } from '../stream-plugins.ts'
-import { isGroupEntity } from './consumer-groups.ts'
 import { pluginFields } from './plugin-fields.ts'
 
 /** Describes how the Admin UI presents a plugin. */
@@ -42,7 +41,6 @@ export interface PluginType extends Shape {
   readonly entities?: readonly Entity[]
   /** Brings a valid `config` into the form that is stored. */
   readonly normalize?: (config: JsonObject) => JsonObject
-  readonly downgrade?: Downgrade
   /** Checks the files on this machine that `config` refers to. */
   readonly checkFiles?: (config: JsonObject) => Promise<RecordFaults | undefined>
   /**
@@ -60,9 +58,7 @@ export type CompileResult = readonly {
 }[]
 
 export function pluginsOf(types: readonly PluginType[]): Entity {
-  const { consumer_group: _, ...withoutGroup } = pluginFields
-  const fields = hasGroups(types) ? pluginFields : withoutGroup
-  const shapes = new Map<Json, Shape>(types.map((type) => [type.name, shapeOf(type, fields)]))
+  const shapes = new Map<Json, Shape>(types.map((type) => [type.name, shapeOf(type)]))
   const byName = new Map<Json | undefined, PluginType>(types.map((type) => [type.name, type]))
   const checkFiles = async ({ name, enabled, config }: JsonObject) => {
     // A plugin whose file was deleted can still be disabled.
@@ -86,7 +82,7 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
     uniqueTogether: [['name', 'route', 'service', 'consumer', 'consumer_group']],
     whole: { unset: 'consumer' },
     lookups: ['consumer'],
-    fields,
+    fields: pluginFields,
     traitsOf: ({ name }) => byName.get(name)?.traits,
     variants: {
       by: 'name',
@@ -110,7 +106,6 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
         ...(await compile(row)).map(({ field, message }) => ({ path: ['config', field], message })),
       ]
     },
-    downgradeOf: ({ name }) => byName.get(name)?.downgrade,
     normalize(row) {
       const normalize = byName.get(row.name)?.normalize
       return normalize ? { ...row, config: normalize(row.config as JsonObject) } : row
@@ -124,12 +119,8 @@ function errorOf(result: CompileResult): RecordFaults | undefined {
   return issues && RecordFaults.of({ config: issues })
 }
 
-/** See `isGroupEntity`. */
-export function hasGroups(types: readonly PluginType[]): boolean {
-  return !types.some(({ entities }) => entities?.some(isGroupEntity))
-}
-
-function shapeOf(type: PluginType, common: Fields): Shape {
+function shapeOf(type: PluginType): Shape {
+  const common: Fields = pluginFields
   const fields = { ...common }
   for (const [name, field] of Object.entries(type.fields)) fields[name] = { ...common[name], ...field }
   // A plugin that runs before the consumer is known cannot depend on its groups either.

@@ -11,7 +11,7 @@ export const mask = '******'
  */
 export const namingColumns: readonly string[] = ['id', 'name', 'username', 'custom_id', 'group', 'tags']
 
-/** Differs for each row. It contains a vault reference, so that 0.5.0 also rejects it as a secret. */
+/** Differs for each row. Exports contain it, so its form must stay. */
 export function maskOfRow(id: string): string {
   return `${mask}{vault://${id}}`
 }

@@ -9,7 +9,7 @@ import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
 import { type RowRange, rangeOf } from '../../catalog/local-copy/row-range.ts'
 import type { QueryHandlers } from '../../cluster/cluster-query.ts'
-import { isUnknownMethod, type QueryableCluster } from '../../cluster/query-definition.ts'
+import type { QueryableCluster } from '../../cluster/query-definition.ts'
 import type { Table } from '../../model/tables/define.ts'
 import {
   type CopyComparisonResult,
@@ -142,5 +142,5 @@ function resultOf(reply: NodeReply): CopyStep['verdicts'][string] {
         error: 'this version cannot understand its response',
       }
     )
-  return isUnknownMethod(reply.error) ? notCompared('the node is older than 0.9.0') : reply
+  return reply
 }

@@ -20,7 +20,7 @@ const reportName = /^lost-changes-.+Z\.json$/
 /** A node that is killed while it writes a report leaves such a file. */
 const draftName = /^lost-changes-.+Z\.json\.part$/
 
-/** The beginning of a complete report. Versions up to 0.4.0 wrote the second form. */
+/** The beginning of a complete report. One stored by 0.4.0 has the second form. */
 const completeStart = /^{\s*("complete": true|"unknown_until": null)/
 
 /** The differences are written in parts of about this many characters, since there may be millions. */

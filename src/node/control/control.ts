@@ -96,15 +96,12 @@ const reloaded = z.object({
 })
 export type Reloaded = z.infer<typeof reloaded>
 
-/** Versions up to 0.2.0 reply with nothing. */
-const stopping = z
-  .object({
-    /** True if the node stays registered instead of leaving the cluster. */
-    pauses: z.boolean(),
-    /** Time for which the node still accepts requests. */
-    delayMs: z.number().exactOptional(),
-  })
-  .catch({ pauses: false })
+const stopping = z.object({
+  /** True if the node stays registered instead of leaving the cluster. */
+  pauses: z.boolean(),
+  /** Time for which the node still accepts requests. */
+  delayMs: z.number().exactOptional(),
+})
 export type Stopping = z.infer<typeof stopping>
 
 /**

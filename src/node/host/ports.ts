@@ -85,8 +85,7 @@ async function findTaken(
 
 /**
  * Returns the `udp` entries of `stream_listen` that can be bound, with the system's choice for port 0.
- * Releases before 0.10.0 skipped these entries in Kong's variables, so with `kong_env` the others are only
- * logged.
+ * With `kong_env`, the others are only logged, since an unused entry must not prevent startup.
  * @throws {PortTaken}
  */
 export async function freeUdpListeners(config: Config, logger: Logger): Promise<Listener[]> {

@@ -123,7 +123,7 @@ export async function lockWorkingDir(dir: WorkingDir): Promise<ContainerLock> {
 }
 
 /**
- * Returns the pid of the node that runs in the directory. Nodes up to 0.3.0 have a pid file but no lock.
+ * Returns the pid of the node that runs in the directory. Without flock(1), it has only a pid file.
  * @throws {NodeElsewhere} if the pid belongs to another container
  */
 export async function findNodePid(dir: WorkingDir): Promise<number | undefined> {

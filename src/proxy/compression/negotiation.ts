@@ -50,7 +50,7 @@ function matchesType(pattern: string, type: string): boolean {
 /**
  * Sets the ETag of a 304 to the tag that the client's cache holds. A cache ignores a 304 whose ETag differs
  * from that of its body (RFC 9111, 4.3.4). It may hold several codings, and serves the coding that the 304
- * identifies. It may also hold a weak tag from Troop 0.4.0.
+ * identifies. It may also hold a weak tag.
  */
 function echoCachedEtag({ codings }: CompressionRule, request: IncomingRequest, headers: Headers): void {
   const etag = headers.get('etag')

@@ -42,7 +42,6 @@ export class ShadowTally {
     this.#routes.clear()
     return {
       ...this.counts,
-      // A node before 0.10.0 merges the paths into one group, and shows the first.
       groups: [...this.#unmatched.groups, ...this.#groups.values()],
       unknown: [...this.#unknown],
       unjudged: [...this.#unjudged],
@@ -87,7 +86,6 @@ function effectOf({ kind, before, after, without, differs, validation }: ShadowG
 
 /** Merges the examples of two groups. Another method says more than another path, so it is preferred. */
 function examplesOf(known: ShadowGroup, added: ShadowGroup): Partial<ShadowGroup> {
-  // Behind request-validator, a node before 0.10.0 sends no path.
   const { method, path } = known.path || known.is_mixed ? known : added
   const all = [known, added]
     .flatMap((group) => [

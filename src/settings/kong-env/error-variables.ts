@@ -1,5 +1,5 @@
-// Translates Kong's error page variables to Troop settings. Troop 0.3.0 started with any value for them, so
-// for compatibility no value prevents startup.
+// Translates Kong's error page variables to Troop settings. They only change how errors look, so no
+// value prevents startup.
 
 import { type SettingName, settings } from '../settings.ts'
 import { isUnfilled } from '../unfilled.ts'

@@ -26,7 +26,7 @@ export function pluginServerOptionRule(name: string): VariableRule | undefined {
   return { ...unneeded('it only describes a server in KONG_PLUGINSERVER_NAMES'), isQuiet: true }
 }
 
-/** Releases up to 0.6.0 ignored these variables, so an error in them must not prevent startup. */
+/** An error in these variables does not prevent startup: deployments often keep them for unused plugins. */
 function findServers(text: string, context: TranslationContext): VariableEffect {
   const usable = {}
   const errors: string[] = []

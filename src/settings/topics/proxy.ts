@@ -77,11 +77,6 @@ export const proxySettings = {
       'Steps that request-validator and oas-validation can take for one request. A JSON body can have a ' +
       'fifth as many values. Requests that need more get 413. A million steps can block a worker for 0.3 s.',
   },
-  'proxy.upstream_spares': {
-    type: 'ignored',
-    help: 'A legacy Troop 0.1.0 setting.',
-    noEffectReason: 'upstream connections are opened on demand',
-  },
   'proxy.min_position_wait': {
     type: 'duration',
     default: '1s',

@@ -3,7 +3,7 @@ import { createServer, type Server, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
-import { adminAtUrl, callAdmin, isOlderThan, streamFromAdmin } from '../../../src/cli/admin-client.ts'
+import { adminAtUrl, callAdmin, streamFromAdmin } from '../../../src/cli/admin-client.ts'
 import type { AdminFailed } from '../../../src/cli/errors.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
@@ -60,7 +60,7 @@ describe('a stream of the Admin API', () => {
   async function open() {
     clock = new ManualClock()
     const admin = adminAtUrl(`127.0.0.1:${(server.address() as AddressInfo).port}`)
-    const question = { signal: new AbortController().signal, sinceVersion: '0.5.0' }
+    const question = { signal: new AbortController().signal }
     const stream = streamFromAdmin(admin, '/', question, clock)
     /** Resolves with the name of the next event, or with the message of the error. */
     const read = () =>
@@ -87,10 +87,8 @@ describe('a stream of the Admin API', () => {
     expect(clock.pending).to.equal(0)
   })
 
-  it('reports if the node is too old, or if the server sends something else', async () => {
+  it('reports if the server sends something else', async () => {
     for (const [status, headers, words] of [
-      [404, { Server: 'troop/0.4.0' }, 'its node runs version 0.4.0'],
-      [400, { Server: 'troop/0.4.0' }, 'its node runs version 0.4.0'],
       [404, { Server: 'troop/0.10.0' }, 'could not complete the request: 404'],
       [200, { 'Content-Type': 'text/html' }, 'not an event stream'],
       [200, events, 'closed the stream'],
@@ -98,16 +96,6 @@ describe('a stream of the Admin API', () => {
       const { response, first } = await open()
       response.writeHead(status, headers).end()
       expect(await first).to.include(words)
-    }
-  })
-})
-
-describe("the version in a node's Server header", () => {
-  it('is compared by its numbers, so that 0.10.0 comes after 0.9.0', () => {
-    const versions = ['0.5.0', '0.9.0', '0.9.10', '0.10.0', '1.0.0']
-    for (const [index, version] of versions.entries()) {
-      const headers = new Headers({ Server: `troop/${version}` })
-      expect(versions.filter((other) => isOlderThan(headers, other))).to.deep.equal(versions.slice(index + 1))
     }
   })
 })

@@ -24,7 +24,6 @@ import {
   markerUpdatesMax,
 } from '../../../src/plugins/kit/limits/batch.ts'
 import { ClusterCounters } from '../../../src/plugins/kit/limits/cluster-counters.ts'
-import { windowCounterOf } from '../../../src/plugins/kit/limits/window-batch.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'

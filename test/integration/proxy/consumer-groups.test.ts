@@ -1,13 +1,10 @@
 // Tests which plugin configuration runs for the member of a group. system/plugins/consumer-groups.test.ts has
 // files, the Admin API and the cluster.
 import { expect } from 'chai'
-import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
-import { systemRandom } from '../../../src/base/random.ts'
 import { LookupUnavailable } from '../../../src/catalog/errors.ts'
 import { credentialFields, defineEntity, definePlugin } from '../../../src/index.ts'
-import { GatewayModel } from '../../../src/model/model.ts'
-import { pluginTypes, shippedParts } from '../../../src/node/host/plugins.ts'
+import { shippedParts } from '../../../src/node/host/plugins.ts'
 import { joinPlugins } from '../../../src/plugins/api/plugin-loader.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
@@ -143,13 +140,9 @@ describe('consumer groups', () => {
     expect(await statuses()).to.deep.equal([403, 200])
   })
 
-  it('yield their name to a custom plugin with the same name', () => {
+  it('reserve their name, so that no custom entity has it', () => {
     const table = defineEntity({ name: 'consumer_groups', fields: credentialFields, lookups: [] })
     const plugin = definePlugin({ name: 'plans', entities: [table], phases: {} })
-    const plugins = pluginTypes(joinPlugins(shippedParts, [{ name: 'plans', plugin }]))
-    const { entities } = new GatewayModel({ plugins, clock: systemClock, random: systemRandom })
-    expect(entities.get('consumer_groups')?.table?.name).to.equal('consumer_groups')
-    expect(entities.has('consumer_group_consumers')).to.equal(false)
-    expect(entities.get('plugins')?.fields).not.to.have.property('consumer_group')
+    expect(() => joinPlugins(shippedParts, [{ name: 'plans', plugin }])).to.throw('consumer_groups')
   })
 })

@@ -113,7 +113,7 @@ function checkStorage({ path, parent, entity, field }: Item, released: FieldList
   if (before?.isAdded && !isDeepStrictEqual(before.default, factsOf(field).default))
     return `${path} must keep its default, or have it as absentValue, since stored rows lack it`
   if (before)
-    return field.isAdded && !before.isAdded && !field.wasRequired
+    return field.isAdded && !before.isAdded
       ? `${path} is in ${released.version}, so it must not have added()`
       : undefined
   if (!parent.field) {

@@ -11,7 +11,7 @@ const bySubject: Readonly<Record<string, string>> = {
   Plugins: `plugin-missing plugin-unavailable plugin-not-installed plugin-broken plugin-failed lookups-changed
     name-refused would-overwrite nothing-to-test`,
   Commands: `not-running not-serving kong-command-refused no-answer question-invalid
-    admin-failed cannot-watch control-refused control-unknown node-unknown users-off
+    admin-failed control-refused control-unknown node-unknown users-off
     node-ambiguous user-exists user-unknown key-id-invalid rpc-busy audit-timeout request-unknown stream-ended
     log-unreadable nothing-judged`,
   'Files that describe a gateway': `file-invalid file-missing file-not-written files-refused not-supported

@@ -2,7 +2,7 @@
 // whose revocation they have acknowledged.
 
 import { execFile } from 'node:child_process'
-import { cp, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { cp, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -14,7 +14,7 @@ import { freeAddress } from '../../support/network/free-port.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { checkOutRelease, type ReleasedCheckout, lastRelease } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
 import { noKeys } from '../../support/permissive-options.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
@@ -247,7 +247,7 @@ describe('restarts without Postgres', () => {
     expect(await revoke(left, 'key-3')).to.equal('3/3')
   })
 
-  it('resumes in a cluster with the last release, but not from that release's copy', async function () {
+  it('resumes in a cluster with the last release, but not from a copy of that release', async function () {
     release = await checkOutRelease(this, lastRelease.commit)
     const [resumed, other, downgraded] = nodes
     await end(downgraded, 'SIGKILL')

@@ -11,7 +11,7 @@ import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { expectCorrectStatuses, KeyedCluster } from '../../support/cluster/keyed-cluster.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { checkOutRelease, type ReleasedCheckout, lastRelease } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
 import { until } from '../../support/wait.ts'
 
 describe('cluster keys', () => {

@@ -1,75 +1,30 @@
-// The nine plugins that were added in 0.7.0, and custom plugins with their names, in a cluster with a 0.6.0
-// node.
+// Custom plugins with the names of the plugins for AI and cloud functions.
 import { mkdir, mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
-import { type Launch, NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 import { aiAndFunctionConfigs } from '../../support/plugins/ai-and-functions.ts'
 
-describe('the plugins for AI and cloud functions in a cluster with a 0.6.0 node @slow', () => {
-  let resources: AsyncDisposableStack
-  let group: NodeGroup
-  let checkout: string
-  let configs: Record<string, JsonObject>
-
-  beforeEach(async function () {
-    resources = new AsyncDisposableStack()
-    checkout = resources.adopt(await checkOutRelease(this, releases['0.6.0']), (made) => made.remove()).dir
-    group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
-    await group.database.query('drop schema public cascade; create schema public')
-    configs = aiAndFunctionConfigs(group.upstream.port)
-  })
-  afterEach(() => resources.disposeAsync())
-
-  async function start(settings: JsonObject, how: Launch): Promise<NodeProcess> {
-    const node = await NodeProcess.prepare(group.database, { cluster: patientCluster, ...settings }, how)
-    group.nodes.push(node)
-    await node.launch()
-    return node
-  }
-
-  async function stop(node: NodeProcess): Promise<void> {
-    node.signal('SIGQUIT')
-    await node.ended()
-  }
-
-  it('are rejected while the old node runs, and prevent it from starting while they are configured', async () => {
-    const old = await start({}, { checkout })
-    const current = await start({}, {})
-    const add = (name: string) =>
-      current.askGateway('POST', '/plugins', { name, config: configs[name] ?? {} })
-    for (const name of Object.keys(configs))
-      expect((await add(name)).text, name).to.include('before 0.7.0 cannot serve the plugins for AI')
-    await stop(old)
-    const added = await Promise.all(Object.keys(configs).map(add))
-    for (const { status, text } of added) expect(status, text).to.equal(201)
-    expect(await old.launch().catch(String)).to.include('0.7.0')
-    for (const { body } of added) await current.askGateway('DELETE', `/plugins/${body.id}`)
-    await old.launch()
-  })
-
-  it('leave custom plugins with the same names running and writable, also from KONG_PLUGINS', async () => {
+describe('custom plugins with the names of bundled ones @slow', () => {
+  it('run in their place, also from KONG_PLUGINS', async () => {
+    await using resources = new AsyncDisposableStack()
     const dir = resources.use(await mkdtempDisposable(join(tmpdir(), 'troop-names-'))).path
-    const names = Object.keys(configs)
-    const custom_plugins = await Promise.all(names.map((name) => writePlugin(dir, name)))
-    const old = await start({ custom_plugins }, { checkout })
-    await configure(old, names, 'before')
-    const current = await start({ custom_plugins }, {})
-    await configure(current, names, 'during')
-    await stop(old)
-    await old.launch()
-    for (const node of [old, current]) for (const name of names) await expectCustom(node, name)
+    const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
+    const names = Object.keys(aiAndFunctionConfigs(group.upstream.port))
+    const node = await group.start({
+      custom_plugins: await Promise.all(names.map((name) => writePlugin(dir, name))),
+    })
+    await configure(node, names)
+    for (const name of names) expect((await node.call(`/${name}`)).status, name).to.equal(418)
 
     // The other eight names are Kong's own, for which no release has loaded a folder by this variable.
     const env = { KONG_PLUGINS: 'bundled,ai-budget', KONG_LUA_PACKAGE_PATH: `${dir}/?.lua` }
-    const asKong = await start({ kong_env: true, admin_ssl_listen: '127.0.0.1:0' }, { env })
-    await expectCustom(asKong, 'ai-budget')
+    const asKong = await group.start({ kong_env: true, admin_ssl_listen: '127.0.0.1:0' }, { env })
+    expect((await asKong.call('/ai-budget')).status).to.equal(418)
     for (const name of names.filter((name) => name !== 'ai-budget'))
-      expect((await asKong.call(`/${name}-before`)).status, name).to.equal(503)
+      expect((await asKong.call(`/${name}`)).status, name).to.equal(503)
   })
 })
 
@@ -87,15 +42,10 @@ async function writePlugin(dir: string, name: string): Promise<string> {
   return folder
 }
 
-async function configure(node: NodeProcess, names: readonly string[], time: string): Promise<void> {
+async function configure(node: NodeProcess, names: readonly string[]): Promise<void> {
   for (const name of names) {
-    const { body } = await node.askGateway('POST', '/routes', { paths: [`/${name}-${time}`] })
+    const { body } = await node.askGateway('POST', '/routes', { paths: [`/${name}`] })
     const { status, text } = await node.askGateway('POST', `/routes/${body.id}/plugins`, { name })
     expect(status, text).to.equal(201)
   }
-}
-
-async function expectCustom(node: NodeProcess, name: string): Promise<void> {
-  for (const time of ['before', 'during'])
-    expect((await node.call(`/${name}-${time}`)).status, name).to.equal(418)
 }

@@ -12,7 +12,7 @@ import { type TestDatabase, testDatabase } from '../../support/datastore/postgre
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
-import { checkOutRelease, type ReleasedCheckout, lastRelease } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
 import { root } from '../../support/sources.ts'
 import { eventually } from '../../support/wait.ts'
 

@@ -30,7 +30,9 @@ describe('a registered node that is too old', () => {
   it('prevents a start and a migration while it runs', async () => {
     const reason = /nodes older than 0.10.0 are registered: \S+ \(0.9.0\).*upgrade them to 0.10.0 first/s
     expect(await node.launch().catch(String)).to.match(reason)
-    expect(await migrate('--yes')).to.match(/^1 /).and.match(reason)
+    expect(await migrate('--yes'))
+      .to.match(/^1 /)
+      .and.match(reason)
   })
 
   it('is removed by troop migrations up once it is silent, but only after a confirmation', async () => {

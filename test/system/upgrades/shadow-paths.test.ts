@@ -4,7 +4,7 @@ import { shadowReport } from '../../../src/reports/shadow-report.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { untilAllNodesCounted } from '../../support/node/recovery.ts'
-import { checkOutRelease, type ReleasedCheckout, lastRelease } from '../../support/node/released-checkout.ts'
+import { checkOutRelease, lastRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
 
 describe('a shadow run in a cluster with a node of the last release', () => {
   let release: ReleasedCheckout

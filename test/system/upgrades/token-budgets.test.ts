@@ -36,7 +36,12 @@ describe('token budgets in a cluster with a node of the last release @slow', () 
     const [one, two] = [await group.start(settings, { checkout }), await group.start(settings, { checkout })]
     await one.askGateway('POST', '/services', { name: 'model', url: group.upstream.url })
     for (const policy of policies) {
-      const config = { year: 5000, max_tokens: 1024, policy, redis: { host: '127.0.0.1', port: server.port, timeout: 20_000 } }
+      const config = {
+        year: 5000,
+        max_tokens: 1024,
+        policy,
+        redis: { host: '127.0.0.1', port: server.port, timeout: 20_000 },
+      }
       await one.askGateway('POST', '/services/model/routes', { name: policy, paths: [`/${policy}`] })
       await one.askGateway('POST', `/routes/${policy}/plugins`, { name: 'ai-budget', config })
     }

@@ -165,22 +165,6 @@ describe('a shadow run across nodes', () => {
     expect(await outcomeOfLimit(1000 / 86_400)).to.equal('passed')
   })
 
-  it('does not pass changed targets under a threshold that a node of 0.7.0 has ignored', async () => {
-    const unjudged = async () => (await run('rows', { underThreshold: ['pool'] })).unjudged
-    expect(await unjudged()).to.deep.equal([])
-    const { answer } = b
-    b.answer = async (params) =>
-      JSON.parse(
-        JSON.stringify(await answer(params), (key, value) =>
-          key === 'checks_thresholds' ? undefined : value,
-        ),
-      )
-    expect(await unjudged()).to.deep.equal([
-      'the health threshold of upstream pool on nodes older than 0.8.0 (b)',
-    ])
-    expect(await outcome()).to.equal('passed')
-  })
-
   it('loads each part once if calls are repeated', async () => {
     const { answer } = a
     a.answer = (params) => answer(params).then(() => answer(params))

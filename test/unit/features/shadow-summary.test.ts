@@ -84,14 +84,4 @@ describe('the findings of a shadow run', () => {
     expect(counts).to.deep.equal(['PUT /a/1 7'])
     expect(text).to.match(/: PUT \/a\/1\n +body must be an object\n +also POST \/a, PUT \/a\/2, PUT \/a\/3\n/)
   })
-
-  it('counts the findings of a 0.9.0 node, which have no path', () => {
-    const { lists_paths, ...old } = findingsOf([])
-    const { counts, not_judged } = reportOf(
-      { ...old, groups: [refused('GET', 5), refused('PUT', 2, invalidBody)] },
-      findingsOf([refused('GET /health'), refused('POST /a', 1, invalidBody)]),
-    )
-    expect(counts).to.deep.equal(['POST /a 3', 'GET /health 1', '5'])
-    expect(not_judged).to.deep.equal(['which paths match no operation on node-0, which is older than 0.10.0'])
-  })
 })

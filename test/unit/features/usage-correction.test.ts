@@ -6,17 +6,16 @@ import {
 } from '../../../src/features/limit-usage/correction.ts'
 
 describe('the correction of a shared count', () => {
-  const usageOf = (spent: number, correctedAt?: number[]) => ({
+  const usageOf = (spent: number, correctedAt = [1000]) => ({
     periods: { day: { limit: 9, spent, reserved: 0, remaining: 9 - spent, resets_at: 0 } },
     correctedAt,
-    isOutdated: false,
   })
   const rounds = {
     correction: { spent: 0 },
     hasSingleStore: false,
     isNameUnverified: false,
     correct: async () => usageOf(0, [1000]),
-    findNodesOfStore: async () => ['a', 'b', '0.9.0 with the same server'],
+    findNodesOfStore: async () => ['a', 'b', 'no markers, the same server'],
   }
 
   /** @param reads  the nodes that reply to each read */
@@ -31,15 +30,14 @@ describe('the correction of a shared count', () => {
   it('reports a node with Redis unless it has the correction or uses the corrected server', async () => {
     const usages = new Map<string, NodeUsage>([
       ['corrected, and used since', usageOf(3, [1000])],
-      ['0.9.0 with the same server', usageOf(3)],
-      ['0.9.0 with another server', usageOf(0)],
-      ['no markers', usageOf(9, [0])],
+      ['no markers, the same server', usageOf(3, [0])],
+      ['no markers, another server', usageOf(0, [0])],
       ['control plane', { ...usageOf(0), periods: {} }],
     ])
     const laggingWith = async (hasSingleStore: boolean) =>
       (await correctSharedUsage({ ...rounds, hasSingleStore, queryAllWorkers: async () => usages }))?.delivery
         .lagging
-    expect(await laggingWith(false)).to.deep.equal(['0.9.0 with another server', 'no markers'])
+    expect(await laggingWith(false)).to.deep.equal(['no markers, another server'])
     expect(await laggingWith(true)).to.deep.equal([])
   })
 
@@ -81,15 +79,12 @@ describe('the correction of a shared count', () => {
     expect(result?.delivery).to.deep.equal({ applied: 1, of: 2, lagging: ['a'] })
   })
 
-  it('is delegated to a 0.8.0 node only if that node supports it, and no newer node has the counts', () => {
+  it('is delegated to a node that has reached the counters', () => {
     const usages = new Map([
       ['silent', undefined],
       ['control plane', { ...usageOf(0), periods: {} }],
-      ['old', { ...usageOf(0), isOutdated: true }],
     ])
-    expect(chooseCorrector(usages, { spent: 0 })).to.equal('old')
-    expect(chooseCorrector(usages, { periods: { day: { spent: 0 } } })).to.equal(undefined)
-    expect(chooseCorrector(usages.set('new', usageOf(0)), { spent: 0 })).to.equal('new')
-    expect(chooseCorrector(usages.set('newest', usageOf(0, [])), { spent: 0 })).to.equal('newest')
+    expect(chooseCorrector(usages)).to.equal(undefined)
+    expect(chooseCorrector(usages.set('proxy', usageOf(0)))).to.equal('proxy')
   })
 })

@@ -243,12 +243,6 @@ describe("the control plane's end of data plane links", () => {
     expect(JSON.stringify(taken) === JSON.stringify(rows)).to.equal(true)
   })
 
-  it('rounds the limit of events that a data plane of 0.5.0 sends as a fraction', async () => {
-    const read = async (_: unknown, eventsMax: number) => ({ eventsMax })
-    const { calls } = await link({ log: { head: async () => stamp, read } })
-    expect(await calls.call('log.read', [stamp, 9001 / 3])).to.deep.equal({ eventsMax: 3001 })
-  })
-
   it('withholds a result if the datastore was replaced during the call', async () => {
     let reads = 0
     const { calls, gate } = await link({

@@ -226,11 +226,6 @@ trusted_ips: [10.0.0.0/33]
       expect(config['cluster.ttl_on_failure']).to.equal(60)
     })
 
-    it('accepts proxy.upstream_spares with a notice that it has no effect', async () => {
-      const { notices } = await load('proxy: {upstream_spares: 2}')
-      expect(notices.map(({ property }) => property)).to.deep.equal(['proxy.upstream_spares'])
-    })
-
     it('suggests the nearest name for an unknown property', async () => {
       const error = await load(
         'proxy_lisen: "0.0.0.0:80"\npostgres: {hots: a}\nadmin_token: a\nzzz: 1',

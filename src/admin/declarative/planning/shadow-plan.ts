@@ -36,10 +36,6 @@ export interface ShadowPlan {
    * Unchanged limits that may start to apply to more requests, e.g. when a more specific limit is deleted.
    */
   readonly keptLimits: readonly Risk[]
-  /** True if the targets of an upstream change, which 0.6.0 nodes cannot detect. */
-  readonly changesTargets: boolean
-  /** The names of those upstreams that have a health threshold, which nodes before 0.8.0 ignore. */
-  readonly underThreshold: readonly string[]
 }
 
 /**
@@ -101,6 +97,7 @@ export function shadowPlanOf(plan: Plan, stored: StoredRows, model: GatewayModel
     ...writes.flatMap(({ kind, after }) => (after ? patch(kind, null, after) : [])),
     ...[...upstreams].map(([id, upstream]) => {
       const targets = upstream.targets.map(({ target }) => target)
+      // `targets` is sent until 0.12.0, since a node on 0.10.0 reads it.
       return JSON.stringify(['planned_targets', null, { id, targets, upstream }])
     }),
   ]
@@ -121,8 +118,6 @@ export function shadowPlanOf(plan: Plan, stored: StoredRows, model: GatewayModel
       ...loweredTimeouts(plan).map((label): Risk => ({ label, kind: 'untried' })),
     ],
     keptLimits: keptLimitsOf(plan, stored, model),
-    changesTargets: upstreams.size > 0,
-    underThreshold: [...upstreams].flatMap(([name, { threshold }]) => (threshold > 0 ? name : [])),
   }
 }
 

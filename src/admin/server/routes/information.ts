@@ -20,7 +20,7 @@ export interface ServerCounters {
 }
 
 export interface Information {
-  /** Troop's version, e.g. `0.1.0`. */
+  /** Troop's version, e.g. `0.11.0`. */
   readonly version: string
   readonly hostname: string
   /** Effective configuration with masked secrets. */

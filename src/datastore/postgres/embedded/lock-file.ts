@@ -1,6 +1,5 @@
 // A lock file that lets only one node of a machine or container at a time initialise or start the embedded
-// server. Versions up to 0.3.0 and systems without flock(1) have this lock only. server-lock.ts keeps other
-// containers out.
+// server. Systems without flock(1) have this lock only. server-lock.ts keeps other containers out.
 
 import type { Clock } from '../../../base/clock.ts'
 import { lockHolderPid, PidLockFile } from '../../../base/os/pid-lock-file.ts'

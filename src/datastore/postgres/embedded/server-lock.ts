@@ -15,7 +15,7 @@ import { hasStalePid } from './postmaster.ts'
  */
 export const lockMarkerSetting = 'troop.has_lock'
 
-/** An idle node of 0.3.0 writes a heartbeat, and so to the WAL, every 10 to 11 s. */
+/** An idle node writes a heartbeat, and so to the WAL, every 10 to 11 s. */
 const watchMs = 15_000
 const watchPollMs = 100
 
@@ -39,9 +39,8 @@ export async function rejectOtherContainer(dir: string): Promise<void> {
 }
 
 /**
- * Versions up to 0.3.0 start the server without the lock, and people delete lock files that are in their way.
- * If such a server has left a pid file and is not visible, it was killed or it runs in another container.
- * Only its writes can show which.
+ * People delete lock files that are in their way. If a server without a lock has left a pid file and is not
+ * visible, it was killed or it runs in another container. Only its writes can show which.
  * @throws {EmbeddedPostgresFailed} if it writes
  */
 export async function rejectUnlockedServer(dir: string, clock: Clock, signal?: AbortSignal): Promise<void> {

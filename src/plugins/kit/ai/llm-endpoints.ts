@@ -13,7 +13,7 @@ const conversePath = /^[^?]*\/converse(?:-stream)?\/?(?:\?|$)/
 
 /**
  * Returns undefined if requests are not translated. Without a native path, Anthropic and Bedrock with an API
- * key are called at their OpenAI-compatible endpoints, as before 0.10.0.
+ * key are called at their OpenAI-compatible endpoints.
  */
 export function nativeFormatOf(provider: Provider, routeType: RouteType): NativeFormat | undefined {
   const { model } = provider
@@ -42,8 +42,7 @@ export function serverFormatOf({ provider, options }: Model): string | null | un
 }
 
 /**
- * Replaces the endpoint of Ollama's own API. The result is stored, so that nodes before 0.8.0 can serve it
- * too: they would send OpenAI's format to the original path.
+ * Replaces the endpoint of Ollama's own API.
  * @returns  `given` itself if it has no such endpoint
  */
 export function withOllamaCompatibleEndpoint<Given extends Provider>(

@@ -23,10 +23,6 @@ const translatedProviders: Readonly<Record<string, { caveat: string; path: strin
   bedrock: { caveat: 'which does not serve Claude, Nova, Titan or Llama models', path: '/converse' },
 }
 
-/** The warning of a write that is stored with Anthropic's compatible endpoint in place of its own. */
-export const downgradeWarning =
-  'the path /v1/messages is stored as /v1/chat/completions, because nodes before 0.10.0 cannot translate: repeat this write once all nodes are upgraded'
-
 /** Returns why Troop cannot call the provider, and the workaround. */
 export function validateProvider(given: Provider, routeType: RouteType): string | undefined {
   const { model } = withOllamaCompatibleEndpoint(given, routeType)
@@ -48,8 +44,6 @@ export function warnOfProvider(given: Provider, routeType: RouteType): string | 
   if (auth?.gcp_service_account_json && !cloudOf(given))
     return 'auth.gcp_service_account_json is not used: set auth.gcp_use_service_account to true'
   const format = nativeFormatOf(given, routeType)
-  if (format === 'messages')
-    return "requests are translated to Anthropic's Messages API, so a rollback to a version before 0.10.0 is not possible while this path is set"
   const isVertex = model.options?.gemini?.api_endpoint
   if (format || isVertex || routeType === 'preserve' || !compatibleProviders.includes(model.provider))
     return undefined

@@ -6,13 +6,13 @@ import { host } from '../../../model/checks/formats.ts'
 import { Fault } from '../../../model/fault.ts'
 import { described, flag, integer, optional, record, required, text, when } from '../../../model/fields.ts'
 import type { PluginTraits } from '../../../model/plugin-traits.ts'
-import type { Downgrade, EntityCheck, Format } from '../../../model/schema.ts'
+import type { EntityCheck, Format } from '../../../model/schema.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import { compileProgram } from '../pattern.ts'
 import { validatePreparation } from '../preparation.ts'
-import { withAnthropicCompatibleEndpoint, withOllamaCompatibleEndpoint } from './llm-endpoints.ts'
+import { withOllamaCompatibleEndpoint } from './llm-endpoints.ts'
 import { type Llm, llmChecks, llmFields, maxRequestBodySize, plainModelFields } from './llm-fields.ts'
-import { downgradeWarning, validateProvider, warnOfProvider } from './llm-support.ts'
+import { validateProvider, warnOfProvider } from './llm-support.ts'
 
 const chat = 'llm/v1/chat'
 
@@ -67,12 +67,6 @@ export const transformerChecks: readonly EntityCheck[] = [
 
 export function normalizeTransformer(config: JsonObject): JsonObject {
   return { ...config, llm: withOllamaCompatibleEndpoint(config.llm as Llm, chat) }
-}
-
-export const transformerDowngrade: Downgrade = {
-  version: '0.10.0',
-  warning: downgradeWarning,
-  apply: (config) => ({ ...config, llm: withAnthropicCompatibleEndpoint(config.llm as Llm) }),
 }
 
 /**

@@ -24,7 +24,7 @@ export interface Counter {
 export interface CountRequest extends Counter {
   /**
    * When the calls were made, in ms since 1970 by the store's clock. They are checked and counted in the
-   * windows of that time. Data planes before 0.7.0 send none, which means now.
+   * windows of that time. Default: now.
    */
   readonly at?: number
   /** Calls to count only while the limits allow it. */
@@ -109,7 +109,7 @@ export interface CountResult {
   readonly now?: number
   /** Changes when the store has lost data. */
   readonly epoch?: number
-  /** When the counter was last corrected, or 0. It is missing if a control plane is older than 0.9.0. */
+  /** When the counter was last corrected, or 0. */
   readonly correctedAt?: number
   /** True if the store keeps no markers, and so cannot recognize a correction that it already has. */
   readonly lacksMarkers?: boolean

@@ -20,7 +20,7 @@ import { type CountInRedis, countingScript, markerKeysOf, preludes } from './red
  * - `current`, `previous`: the counts of this window and of the one before.
  * - `marks`: for each bucket, its window's count when the bucket last ended.
  * - `part`: the bucket index at the last write.
- * - `marked`: the window and the count that `marks` belongs to, since nodes of 0.4.0 count without buckets.
+ * - `marked`: the window and the count that `marks` belongs to. A count stored by 0.4.0 has no buckets.
  *
  * In the script, `arose` is the bucket index of `ask.at` (negative in the previous window), `tally` is the
  * new count of that window, and `overlap` is the part of the previous window that still counts.

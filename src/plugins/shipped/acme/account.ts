@@ -2,7 +2,7 @@
 // it or `eab_kid` (the external account binding) changes.
 //
 // The keys that Troop generates are stored in rows that are identified by the `api_uri` column. The row with
-// the plain directory URL holds the key that signed in most recently, and 0.3.0 nodes read only that row.
+// the plain directory URL holds the key that signed in most recently, or the one stored by 0.3.0.
 // Other rows append a digest to the URL: either of the `eab_kid` that their key belongs to, or of the closed
 // account that their key replaces. A key is stored before it is registered, and replaces another key only
 // afterwards, since an external binding may work only once.
@@ -76,7 +76,7 @@ class ManagedAccount {
       (row) => row.api_uri === this.#boundName || (row !== latest && row.key === latest?.key),
     )
     if (isKnown) return this.#signInAs(this.#boundName)
-    // The key is new, or 0.3.0 has stored it. Only the issuer can report that its account has another
+    // The key is new, or was stored by 0.3.0. Only the issuer can report that its account has another
     // binding.
     const found = await this.#signInAs(this.#latestName)
     const { bindingKid = config.eab_kid } = found.account

@@ -9,8 +9,7 @@ export const budgetFields = {
   policy: { ...periodLimitFields.policy, ...required, default: 'cluster' },
   error_message: { ...periodLimitFields.error_message, default: 'Token budget exceeded' },
   max_tokens: described(
-    // Nodes on 0.7.0 read an absent value as 1,024.
-    added(integer(1, 2 ** 31 - 1, { wasRequired: true })),
+    added(integer(1, 2 ** 31 - 1)),
     'The maximum response length for requests that do not set their own limit. Troop adds it to the request, so longer responses are truncated. If not set, responses are not truncated.',
   ),
   file_tokens: described(

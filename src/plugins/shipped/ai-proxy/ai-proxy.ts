@@ -1,11 +1,11 @@
 // Sends requests to the provider of a model, with a key that the clients do not have.
-import type { Json, JsonObject } from '../../../base/json.ts'
+import type { Json } from '../../../base/json.ts'
 import { Fault } from '../../../model/fault.ts'
 import { record, when } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import { withAnthropicCompatibleEndpoint, withOllamaCompatibleEndpoint } from '../../kit/ai/llm-endpoints.ts'
+import { withOllamaCompatibleEndpoint } from '../../kit/ai/llm-endpoints.ts'
 import { llmChecks, type Provider, plainModelFields, type RouteType } from '../../kit/ai/llm-fields.ts'
-import { downgradeWarning, validateProvider, warnOfProvider } from '../../kit/ai/llm-support.ts'
+import { validateProvider, warnOfProvider } from '../../kit/ai/llm-support.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { type ProxyConfig, providersOf, proxyFields } from './proxy-fields.ts'
@@ -56,14 +56,6 @@ export const aiProxy = defineShippedPlugin({
       when('config.llm_format', { eq: 'gemini' }, 'config.model.provider', { eq: 'gemini' }),
     ],
     normalize: (config: Json) => mapProviders(config as ProxyConfig, withOllamaCompatibleEndpoint),
-    downgrade: {
-      version: '0.10.0',
-      warning: downgradeWarning,
-      apply: (config: JsonObject) =>
-        config.route_type === 'llm/v1/chat'
-          ? mapProviders(config as ProxyConfig, withAnthropicCompatibleEndpoint)
-          : config,
-    },
   },
   open(host) {
     const phases = lazyPhases(async () => (await import('./phases.ts')).openPhases(host))

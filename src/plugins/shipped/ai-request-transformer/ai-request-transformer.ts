@@ -5,7 +5,6 @@ import {
   commonTransformerFields,
   normalizeTransformer,
   transformerChecks,
-  transformerDowngrade,
   transformerFields,
   transformerTraits,
 } from '../../kit/ai/transformer-schema.ts'
@@ -26,7 +25,6 @@ export const aiRequestTransformer = defineShippedPlugin({
     fields: { ...forHttp, ...notForConsumers, config: record(transformerFields) },
     entity_checks: transformerChecks,
     normalize: normalizeTransformer,
-    downgrade: transformerDowngrade,
   },
   open: (host) => lazyPhases(async () => (await import('./phases.ts')).openPhases(host)),
 })

@@ -5,7 +5,6 @@ import {
   commonTransformerFields,
   normalizeTransformer,
   transformerChecks,
-  transformerDowngrade,
   transformerFields,
   transformerTraits,
 } from '../../kit/ai/transformer-schema.ts'
@@ -34,7 +33,6 @@ export const aiResponseTransformer = defineShippedPlugin({
     },
     entity_checks: transformerChecks,
     normalize: normalizeTransformer,
-    downgrade: transformerDowngrade,
   },
   open: (host) => lazyPhases(async () => (await import('./phases.ts')).openPhases(host)),
 })

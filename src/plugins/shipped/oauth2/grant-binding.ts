@@ -17,7 +17,7 @@ export interface GrantReceiver {
 export function acceptsGrant({ request, plugin, config }: GrantReceiver, grant: Row): boolean {
   const isForThisService = grant.service === (request.service?.id ?? null)
   if (config.global_credentials !== true) return isForThisService
-  // Tokens do not record their plugin, and neither do codes that were issued by nodes up to 0.4.0.
+  // Tokens do not record their plugin, and neither do codes stored by 0.4.0 or older.
   const isFromOtherPlugin = grant.plugin != null && grant.plugin !== plugin.id
   return !isFromOtherPlugin && (isForThisService || grant.service === null)
 }

@@ -22,7 +22,7 @@ export const requestedOptionsOf = memoize((settings: Settings): readonly string[
 
 /**
  * True if the recorded options include all required options.
- * @param recorded  undefined for a session that a 0.3.0 node created, which is valid for all routes
+ * @param recorded  undefined for a session stored by 0.3.0, which is valid for all routes
  */
 export function coversOptions(
   recorded: readonly string[] | undefined,

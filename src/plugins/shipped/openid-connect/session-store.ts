@@ -16,7 +16,7 @@ import type { Grant } from '../../kit/openid/issuer-client.ts'
 import { clientIdOf } from '../../kit/openid/issuer-settings.ts'
 import type { Settings } from './settings.ts'
 
-/** How a sign-in began. Sessions created by a 0.3.0 node lack these members. */
+/** How a sign-in began. Sessions stored by 0.3.0 lack these members. */
 export interface SignInOrigin {
   /** The path and query that the browser originally requested. */
   readonly target?: string
@@ -243,7 +243,7 @@ function digestOf(settings: Settings, ...parts: readonly (string | null)[]): Buf
 
 /**
  * Routes share a session only if they trust the same sources of claims. Without these endpoints, the id is
- * the same as in 0.3.0.
+ * that of the sessions stored by 0.3.0.
  */
 function idOf(settings: Settings, secret: string): string {
   const { session_secret, issuers_allowed, token_endpoint, userinfo_endpoint } = settings

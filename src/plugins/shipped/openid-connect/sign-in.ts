@@ -214,9 +214,7 @@ function attemptOf(secret: string, settings: Settings): SignInAttempt {
   }
 }
 
-/**
- * Returns the URL in its normal form. Issuers compare strings, and users of 0.3.0 have registered that form.
- */
+/** Returns the URL in its normal form. Issuers compare strings, and users have registered that form. */
 function redirectUriOf(request: PluginRequest, { redirect_uri }: Settings, callbackPath?: string): string {
   const { scheme, host, path } = clientUrl(request)
   const requestUrl = URL.parse(`${scheme}://${host}${path}`)

@@ -4,9 +4,8 @@ import type { AdminHost, Answer, NodeAnswers } from '../../api/admin.ts'
 import type { NodeAdminHost } from '../../api/node-admin.ts'
 
 /**
- * The name of the query between nodes. 0.2.0 nodes use its wire format, so fields may only be added. The
- * query has `key` or `resources` (with neither, all responses are purged), and `nodes` (without it, the query
- * is for all nodes). Nodes before 0.9.0 purge all responses for `resources`. The reply has `isFound`.
+ * The name of the query between nodes. It has `key` or `resources` (with neither, all responses are purged),
+ * and `nodes` (without it, the query is for all nodes). The reply has `isFound`.
  */
 const purgeQuery = 'purge-responses'
 

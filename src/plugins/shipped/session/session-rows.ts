@@ -46,9 +46,8 @@ const sessions = tableOf(sessionEntity)
 const bySessionId = lookupBy(sessions, 'session_id')
 
 /**
- * A node can lag behind the node that has stored a row, and nodes before 0.7.0 send a cookie ahead of its
- * row. A request that arrives before the row waits for it, for up to this many seconds after the cookie was
- * issued.
+ * A node can lag behind the node that has stored a row. A request that arrives before the row waits for it,
+ * for up to this many seconds after the cookie was issued.
  */
 const rowWaitSeconds = 2
 const pollIntervalMs = 20
@@ -169,7 +168,7 @@ function merged(stored: Session, renewed: Session): Session {
   return { caller: stored.caller, replaced, endsAt: Math.max(stored.endsAt, renewed.endsAt) }
 }
 
-/** 0.2.0 nodes read `data` as the caller, so the caller's members are at the top level. */
+/** The caller's members are at the top level of `data`, as in the rows stored by 0.2.0. */
 function columnsOf({ caller, replaced, endsAt }: Session): Row {
   const expires = Number.isFinite(endsAt) ? endsAt : null
   return { data: JSON.stringify({ ...caller, replaced }), expires, expires_at: expires && expires * 1000 }

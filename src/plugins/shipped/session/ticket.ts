@@ -18,7 +18,7 @@ export interface Ticket {
   readonly usedAt: number
   /** Null with `storage: kong`, where the session's row holds the caller. */
   readonly caller: Caller | null
-  /** True if the ticket was issued before its row was stored. Nodes before 0.7.0 ignore it. */
+  /** True if the ticket was issued before its row was stored. */
   readonly isPending?: boolean
 }
 
@@ -26,14 +26,14 @@ export interface Ticket {
 export interface Caller {
   readonly consumer: string
   readonly credential: string
-  /** Name of the table that has the credential. Custom plugins and 0.2.0 nodes do not set it. */
+  /** Name of the table that has the credential. Absent with custom plugins, and if stored by 0.2.0. */
   readonly table?: string | undefined
-  /** A digest of the credential's password or key at login. Nodes before 0.4.0 do not set it. */
+  /** A digest of the credential's password or key at login. Absent if stored by 0.3.0 or older. */
   readonly fingerprint?: string | undefined
   /** The consumer that owns the credential, if Lua has assigned another consumer to the caller. */
   readonly owner?: string
   readonly groups: readonly string[] | null
-  /** The claims that the service got at the login. Nodes before 0.10.0 neither set nor read them. */
+  /** The claims that the service got at the login. Absent if stored by 0.9.0 or older. */
   readonly claims?: ClaimsBySource | undefined
   /** Only with `storage: cookie`. Nodes before 0.11.0 do not set or read it, or the members below. */
   readonly loggedInAt?: number

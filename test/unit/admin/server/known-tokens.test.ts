@@ -22,9 +22,9 @@ describe('the tokens of an Admin API', () => {
     expect([known.includes('one'), known.includes('ci')]).to.deep.equal([true, false])
   })
 
-  it('are accepted with or without their email address prefix, as up to 0.4.0', () => {
-    for (const text of ['three', 'mira@example.com:three'])
-      expect(find(text)?.name).to.equal('mira@example.com')
+  it('can have an email address as their name', () => {
+    expect(find('three')?.name).to.equal('mira@example.com')
+    expect(find('mira@example.com:three')).to.equal(undefined)
   })
 
   it('are read-only if they are listed both as read tokens and as write tokens', () => {

@@ -112,7 +112,7 @@ async function expectAdjusted(run: Run) {
     const replies = nodes.map(async ({ name, workers }) => {
       const reports = await Promise.all(workers.map((one) => one.report({ ...request, refreshes: true })))
       const isComplete = reports.every((report) => report !== undefined)
-      return [name, isComplete ? { ...mergeReports(reports), isOutdated: false } : undefined] as const
+      return [name, isComplete ? mergeReports(reports) : undefined] as const
     })
     return new Map(await Promise.all(replies))
   }
