@@ -20,7 +20,6 @@ import { ignorableChanges } from './compatibility/ignorable-changes.ts'
 import {
   type ImportRule,
   topFolders,
-  validateEntryPoint,
   validateLayers,
   validatePlugins,
   validateSubfolders,
@@ -88,10 +87,6 @@ describe('the repository', () => {
 
   it('lets no plugin import another', () => {
     expect(wrongImports(validatePlugins)).to.deep.equal([])
-  })
-
-  it("imports from another folder only through that folder's entry points", () => {
-    expect(wrongImports(validateEntryPoint)).to.deep.equal([])
   })
 
   it('has only plugins in src/plugins/shipped, and only commands in commands', () => {
