@@ -47,6 +47,7 @@ export const dependencies = {
   // mmdebstrap runs Python scripts.
   buildah: debian('buildah', 'mmdebstrap', 'python3', 'runc'),
   chromium: debian('chromium'),
+  // For tests that open many private windows, since the full browser would render toolbars for each.
   'chromium-headless-shell': debian('chromium-headless-shell'),
   deck: debian('deck'),
   'deck-engine': goModule('deck'),

@@ -1,13 +1,21 @@
-// Prints, as bash arrays, the parts that the arguments of `.ci/release` select, and what it installs for
-// them. The reasons for the selection go to stderr.
-import { describeError } from '../../src/base/errors.ts'
-import { type Selection, selectParts } from './part-selection.ts'
-import { dependenciesOf } from './release-parts.ts'
+// Prints, as bash arrays, the parts that the arguments of `.ci/release` name, and what it installs for those
+// that have not yet passed on this commit. No argument means all parts.
+import { jobsOf } from './jobs.ts'
+import { dependenciesOf, partNames } from './release-parts.ts'
+import { ReleaseResults } from './release-results.ts'
 
-const { parts, report } = selectOrExit(process.argv.slice(2))
-for (const line of report) console.error(line)
+const named = process.argv.slice(2)
+const unknown = named.find((name) => !partNames.includes(name))
+if (unknown !== undefined) {
+  console.error(`there is no part ${unknown}; the parts are: ${partNames.join(' ')}`)
+  process.exit(2)
+}
 
-const needed = parts.flatMap(dependenciesOf)
+const parts = named.length > 0 ? named : partNames
+const results = new ReleaseResults()
+const needed = parts
+  .filter((part) => !jobsOf(part).every((job) => results.hasPassed(job)))
+  .flatMap(dependenciesOf)
 const arrays = {
   parts,
   packages: needed.flatMap(({ packages = [] }) => packages),
@@ -16,12 +24,3 @@ const arrays = {
 }
 for (const [name, words] of Object.entries(arrays))
   console.log(`${name}=(${[...new Set(words)].map((word) => `'${word}'`).join(' ')})`)
-
-function selectOrExit(words: readonly string[]): Selection {
-  try {
-    return selectParts(words)
-  } catch (error) {
-    console.error(describeError(error))
-    process.exit(2)
-  }
-}

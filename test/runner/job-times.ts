@@ -1,5 +1,5 @@
 // The recorded durations of the slow test files. Their jobs start first, so that a run does not end with one
-// of them.
+// of them. To update job-times.json, add `--save-times` to a run.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../support/sources.ts'

@@ -1,5 +1,7 @@
 // Shortens the start of the bundle that a run uses. A node has about 3,000 imports between chunks, and Node's
 // resolver checks the file system and package.json for each, which is a sixth of the CPU time of a start.
+//
+// The tests of the package and the image run without this hook.
 import { rename, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, relative } from 'node:path'
 

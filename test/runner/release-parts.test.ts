@@ -5,11 +5,13 @@ import { expect } from 'chai'
 import { requirePostgres } from '../support/programs/debian-postgres.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { requirePython } from '../support/programs/python.ts'
+import { ScratchRepository } from '../support/scratch-repository.ts'
 import { root } from '../support/sources.ts'
 import { type Dependency, dependencies } from './dependencies.ts'
 import { jobsOf } from './jobs.ts'
 import { restrictPrograms } from './program-restriction.ts'
-import { dependenciesOf, partNames, programsOf, sourcesOf } from './release-parts.ts'
+import { dependenciesOf, partNames, programsOf } from './release-parts.ts'
+import { ReleaseResults } from './release-results.ts'
 
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 
@@ -25,17 +27,6 @@ describe('the parts of a release', () => {
     expect(required.filter(({ part, program }) => !programsOf(part).includes(program))).to.deep.equal([])
   })
 
-  it('each list sources, all of which exist', () => {
-    for (const part of partNames) {
-      const sources = sourcesOf(part)
-      expect(sources, part).to.not.be.empty
-      expect(
-        sources.filter((path) => path.endsWith('/') || !existsSync(join(root, path))),
-        part,
-      ).to.deep.equal([])
-    }
-  })
-
   it('use every dependency, and only those that .ci/release can install', () => {
     const used = partNames.flatMap(dependenciesOf)
     for (const [name, dependency] of Object.entries<Dependency>(dependencies)) {
@@ -47,14 +38,26 @@ describe('the parts of a release', () => {
     }
   })
 
-  it('list their dependencies for .ci/release to install, each once @slow', () => {
+  it('list their dependencies for .ci/release to install, each once, unless they have passed @slow', () => {
+    using repository = new ScratchRepository()
+    for (const job of jobsOf('paths')) new ReleaseResults(repository.dir).record(job, true)
     const script = `eval "$("$0" test/runner/install-plan.ts "$@")"; printf '%s\\n' "\${packages[*]}" "\${installs[@]}"`
-    const words = ['-c', script, process.execPath, 'upgrades', 'keys', 'outages', 'ai']
-    expect(execFileSync('bash', words, { cwd: root, encoding: 'utf8' }).trim().split('\n')).to.deep.equal([
-      'curl git iproute2 openssl redis-server pgbouncer postgresql python3-venv',
+    const words = ['-c', script, process.execPath, 'redis', 'keys', 'outages', 'paths', 'ai']
+    const env = { ...process.env, ...repository.env }
+    expect(
+      execFileSync('bash', words, { cwd: root, env, encoding: 'utf8' }).trim().split('\n'),
+    ).to.deep.equal([
+      'curl git iproute2 openssl nutcracker redis-server pgbouncer postgresql python3-venv',
       'install_with_conda llama-server "llama.cpp=9222=cpu*" llama-server',
       'install_small_model',
     ])
+  })
+
+  it('are listed if an argument of .ci/release is not one of them @slow', () => {
+    const args = ['test/runner/install-plan.ts', 'chart', 'main..HEAD']
+    const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' })
+    expect({ status, stdout }).to.deep.equal({ status: 2, stdout: '' })
+    expect(stderr).to.match(/^there is no part main\.\.HEAD; the parts are: image /)
   })
 })
 

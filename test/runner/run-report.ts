@@ -1,4 +1,6 @@
 // Collects the results of a run, and formats its progress and its summary.
+import { relative } from 'node:path'
+import { root } from '../support/sources.ts'
 import type { TestResult } from './job-reporter.ts'
 import type { Job } from './jobs.ts'
 import type { Outcome } from './timed-process.ts'
@@ -7,6 +9,8 @@ export interface FinishedJob extends Outcome {
   readonly job: Job
   readonly results: readonly TestResult[]
 }
+
+const slowestTestsShown = 20
 
 export class RunReport {
   readonly results: TestResult[] = []
@@ -27,11 +31,13 @@ export class RunReport {
     this.#jobs.push({ name, ...outcome })
   }
 
-  /** Returns the times of the jobs, the failures, and the totals. */
+  /** Returns the times of the slowest tests and of the jobs, the failures, and the totals. */
   summary(seconds: number): string {
     const failed = this.#jobs.filter(({ code }) => code !== 0)
     const cpuSeconds = this.#jobs.reduce((sum, job) => sum + job.cpuSeconds, 0)
+    const slowest = this.results.toSorted((a, b) => b.wallMs - a.wallMs).slice(0, slowestTestsShown)
     return [
+      [row('time', 'CPU', 'slowest tests'), ...slowest.map(rowOfTest)].join('\n'),
       [
         row('time', 'CPU', 'job'),
         ...this.#jobs
@@ -49,7 +55,12 @@ export class RunReport {
   }
 }
 
-export function row(time: string, cpu: string, name: string): string {
+function rowOfTest({ wallMs, cpuMs, file, title }: TestResult): string {
+  const [time, cpu] = [wallMs, cpuMs].map((ms) => `${(ms / 1000).toFixed(1)} s`) as [string, string]
+  return row(time, cpu, `${relative(root, file)}: ${title}`)
+}
+
+function row(time: string, cpu: string, name: string): string {
   return `${time.padStart(8)} ${cpu.padStart(8)}  ${name}`
 }
 

@@ -5,9 +5,12 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { ScratchRepository } from '../support/scratch-repository.ts'
 import { until } from '../support/wait.ts'
+import { jobsOf } from './jobs.ts'
+import { ReleaseResults } from './release-results.ts'
 
-describe('npm test -- failed', () => {
+describe('a repeated run of npm test', () => {
   let dir: string
   before(async () => {
     dir = await mkdtemp(join(tmpdir(), 'troop-runner-'))
@@ -36,21 +39,30 @@ describe('npm test -- failed', () => {
   })
 
   it('runs the failed and the interrupted jobs with their environment variables, until none is left', async () => {
+    using repository = new ScratchRepository()
     await writeTest('passes', '')
     await writeTest('fails', 'throw new Error()')
     await writeTest('hangs', 'await new Promise(() => setInterval(() => {}, 1000))')
-    const first = start(['passes', 'fails', 'hangs'].map(pathOf), { TEST_MARK: 'kept' })
+    const files = ['passes', 'fails', 'hangs'].map(pathOf)
+    const first = start(['--resume', ...files], { TEST_MARK: 'kept', ...repository.env })
     await until(() => /done: \S+passes/.test(first.output) && /FAILED: \S+fails\.test/.test(first.output))
     await until(async () => !(await readFile(join(dir, 'last-run.json'), 'utf8')).includes('passes'))
     first.child.kill('SIGINT')
     expect(await first.code).to.equal(130)
 
+    const resumed = start(['--resume', pathOf('passes')], repository.env)
+    expect(await resumed.code).to.equal(0)
+    expect(resumed.output).to.match(/^There is no job to run\.\n\nimage +not run\n.* parts have passed on /s)
+    const results = new ReleaseResults(repository.dir)
+    expect(jobsOf(...files).map((job) => results.hasPassed(job))).to.deep.equal([true, false, false])
+
     await writeTest('passes', 'throw new Error()')
     await writeTest('fails', `if (process.env.TEST_MARK !== 'kept') throw new Error()`)
-    await writeTest('hangs', '')
+    await writeTest('hangs', 'await new Promise((resolve) => setTimeout(resolve, 1000))')
     const second = start(['failed'])
     expect(await second.code, second.output).to.equal(0)
     expect(second.output).to.include('2 passed, 0 failed')
+    expect(second.output).to.match(/slowest tests\n.*: hangs\n.*: fails\n/)
 
     const third = start(['failed'])
     expect([await third.code, third.output]).to.deep.equal([0, 'There is no job to run.\n'])

@@ -1,6 +1,11 @@
 // Runs the everyday tests, the suites that the arguments specify (jobs.ts), or the jobs that the last run
 // left unfinished or failed. Several mocha processes run at once, from one queue. The output ends with the
-// times and all failures.
+// times and all failures. `--shard 1/3` runs a third of the jobs. `--resume` is for `.ci/release`: it records
+// each job's result, and skips the jobs that have passed on this commit (release-results.ts).
+//
+// Nodes and commands start faster from a few JavaScript files, so a run builds the package's bundle once. It
+// also extracts each release that its jobs need once. Compiled code and the dependencies of releases are
+// cached in node_modules/.cache, which can be deleted at any time.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { constants, tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
@@ -9,12 +14,13 @@ import { bundleProgram } from '../support/node/bundle.ts'
 import { lastRelease, releasesVariable } from '../support/node/released-checkout.ts'
 import { root } from '../support/sources.ts'
 import { exitWithUsage, toolArgs } from '../support/tool-args.ts'
-import { Budget } from './budget.ts'
 import type { TestResult } from './job-reporter.ts'
 import { saveJobTimes } from './job-times.ts'
 import { isEveryday, type Job, jobsOf, runsAlone, shardOf, slowTag, startsLastRelease } from './jobs.ts'
 import { LastRun, type Run } from './last-run.ts'
 import { quickenImports } from './quick-imports.ts'
+import { partNames } from './release-parts.ts'
+import { ReleaseResults } from './release-results.ts'
 import { type FinishedJob, RunReport } from './run-report.ts'
 import { type Outcome, runTimed, signalAll } from './timed-process.ts'
 
@@ -38,22 +44,23 @@ const patience = ['--timeout', '900000']
 
 const selections = { all: [], tagged: ['--fgrep', slowTag], untagged: ['--fgrep', slowTag, '--invert'] }
 
-const usage = 'npm test -- [--budget] [--save-times] [--shard 1/3] [failed | SUITE … | FILE …]'
+const usage = 'npm test -- [--resume] [--save-times] [--shard 1/3] [failed | SUITE … | FILE …]'
 const { values, positionals } = toolArgs(usage, {
-  options: { budget: { type: 'boolean' }, 'save-times': { type: 'boolean' }, shard: { type: 'string' } },
+  options: { resume: { type: 'boolean' }, 'save-times': { type: 'boolean' }, shard: { type: 'string' } },
   allowPositionals: true,
 })
 const suites = positionals.length > 0 ? positionals : ['everyday']
 const cacheDir = join(root, 'node_modules', '.cache')
 const lastRun = new LastRun(process.env.LAST_TEST_RUN ?? join(cacheDir, 'last-test-run.json'))
 const chosen = chooseRun()
-const { jobs } = chosen
+const releaseResults = values.resume ? new ReleaseResults() : undefined
+const jobs = chosen.jobs.filter((job) => !releaseResults?.hasPassed(job))
 if (jobs.length === 0) {
   console.log('There is no job to run.')
+  printParts()
   process.exit(0)
 }
-lastRun.begin(chosen)
-const budget = values.budget ? new Budget() : undefined
+lastRun.begin({ ...chosen, jobs })
 const report = new RunReport()
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) {
@@ -64,10 +71,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) {
 }
 
 print(`${suites.join(', ')}: ${jobs.flatMap(({ files }) => files).length} files in ${jobs.length} jobs`)
-const progress = setInterval(() => {
-  print(report.totals)
-  budget?.sample()
-}, progressEveryMs)
+const progress = setInterval(() => print(report.totals), progressEveryMs)
 
 const bundleDir = temporaryDir('troop-bundle-')
 /** The server saves each process an initialisation and the migrations. */
@@ -100,9 +104,9 @@ for (const job of jobs.filter(runsAlone)) await runJob(job)
 clearInterval(progress)
 writeFileSync(join(cacheDir, 'test-times.json'), JSON.stringify(finished.flatMap(({ results }) => results)))
 if (values['save-times']) saveJobTimes(finished)
-for (const verdict of budget?.verdicts(finished) ?? []) console.log(`\n${verdict}`)
 console.log(`\n${report.summary(process.uptime())}`)
 if (!report.hasPassed) console.log('To run only the failed jobs again: npm test -- failed')
+printParts()
 process.exitCode = report.hasPassed ? 0 : 1
 
 function chooseRun(): Run {
@@ -128,7 +132,9 @@ async function runJob(job: Job): Promise<void> {
     if (result.state === 'failed') print(`FAILED: ${result.title}`)
   })
   finished.push({ ...outcome, job, results })
-  if (outcome.code === 0 && results.every(({ state }) => state !== 'failed')) lastRun.onPassed(job)
+  const hasPassed = outcome.code === 0 && results.every(({ state }) => state !== 'failed')
+  releaseResults?.record(job, hasPassed)
+  if (hasPassed) lastRun.onPassed(job)
 }
 
 async function run(
@@ -167,6 +173,10 @@ function nameOf({ files: [first, ...others], tests, runtime }: Job): string {
   const files = others.length > 0 ? `${first} and ${others.length} others` : String(first)
   if (runtime) return `${files}, on ${relative(root, runtime)}`
   return tests === 'tagged' ? `${slowTag} in ${files}` : files
+}
+
+function printParts(): void {
+  if (releaseResults) console.log(`\n${releaseResults.table(partNames)}`)
 }
 
 function print(line: string): void {
