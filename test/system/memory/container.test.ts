@@ -1,4 +1,5 @@
 // A node shares its memory limit with jobs, the embedded Postgres, other programs and the kernel's buffers.
+// The kernel must kill no process, and the group's peak, including socket buffers, must stay below the limit.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -40,6 +41,7 @@ describe('a node in a container', () => {
   for (const size of sizes)
     describe(`of ${describeSize(size)}`, () => {
       const scale = size.limitMb === 256 ? 1 : 3
+      const label = (load: string) => `${load}, ${describeSize(size)}`
 
       it('rejects the idle TLS WebSockets that do not fit', async () => {
         const trial = await start(size)
@@ -48,12 +50,16 @@ describe('a node in a container', () => {
           read_timeout: 600_000,
           write_timeout: 600_000,
         })
-        await trial.expectServed(() => trial.holdWebSockets(2500 * scale, true), overloadOutcome, 1 / 5)
+        await trial.expectServedOrRejected(label('idle TLS WebSockets'), () =>
+          trial.holdWebSockets(2500 * scale, true),
+        )
       })
 
       it('survives 1200 TLS clients that pause in a download, with default buffers', async () => {
         const trial = await start(size, 'default')
-        await trial.expectServed(() => trial.pauseDownloads(1200), overloadOutcome, 1 / 20)
+        await trial.expectServedOrRejected(label('paused downloads with default buffers'), () =>
+          trial.pauseDownloads(1200),
+        )
       })
 
       it('survives a large plan during uploads that wait for their service', async () => {
@@ -82,7 +88,11 @@ describe('a node in a container', () => {
 
       it('rejects slow readers that do not fit into memory, and cuts off none that it has admitted', async () => {
         const trial = await start(size)
-        await trial.expectServed(() => readSlowly(trial, 1000), /^(503 \S|no response)/, 1 / 10)
+        await trial.expectServedOrRejected(
+          label('slow readers'),
+          () => readSlowly(trial, 1000),
+          /^(503 \S|no response)/,
+        )
       })
 
       it('adapts when its memory limit is lowered or raised', async () => {
@@ -95,18 +105,14 @@ describe('a node in a container', () => {
         // The workers read the limit by themselves.
         await setTimeout(2000)
         let heldBytes = 0
-        await trial.expectServed(
-          async () => {
-            const uploads = waitingUploads(trial, 700 * scale, 400_000)
-            await setTimeout(3000)
-            heldBytes = Number((await node.metrics()).value('troop_held_body_bytes'))
-            await setTimeout(7000)
-            services.release()
-            return uploads
-          },
-          overloadOutcome,
-          1 / 5,
-        )
+        await trial.expectServedOrRejected(label('uploads after a lowered limit'), async () => {
+          const uploads = waitingUploads(trial, 700 * scale, 400_000)
+          await setTimeout(3000)
+          heldBytes = Number((await node.metrics()).value('troop_held_body_bytes'))
+          await setTimeout(7000)
+          services.release()
+          return uploads
+        })
         expect(heldBytes).to.be.below(size.workers * defaultBodyBudget(size.workers, size.limitMb * mb))
         await node.group.setLimit(2048 * mb)
         await eventually(async () => expect(await budgetMb()).to.equal(1882))

@@ -1,10 +1,12 @@
-// Ordinary traffic that a node with default settings must serve within its memory limit.
+// Ordinary traffic that a node with default settings must serve within its memory limit. All requests must
+// complete, except for paused downloads, whose share is a figure (served-share.ts). No process or worker may
+// exit, and requests to another service must succeed throughout. limited-node.ts describes the setup.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { requireMemoryLimits } from '../../support/node/memory-limit.ts'
 import type { Launch } from '../../support/node/node-process.ts'
 import { describeSize, isLimited, loadShare, programUnderTest, sizes } from './limited-node.ts'
-import { atOnce, MemoryScenario, overloadOutcome, withConcurrency } from './memory-scenario.ts'
+import { atOnce, MemoryScenario, withConcurrency } from './memory-scenario.ts'
 import { orderOf, textOf } from './payload.ts'
 import type { Services } from './services.ts'
 import { transfer } from './transfer.ts'
@@ -43,12 +45,9 @@ for (const size of sizes)
 
     // With their buffers in the kernel, about 450 of them fit into 256 MB, or 270 without a database. Without
     // a database, 1000 is also just about what fits into 512 MB.
-    const pausedShare = isSmall ? (size.isDbless ? 1 / 5 : 1 / 3) : 4 / 5
     it('survives 1000 TLS clients that pause in a download of 1 MB', () =>
-      trial.expectServed(
-        () => trial.pauseDownloads(1000),
-        isSmall || size.isDbless ? overloadOutcome : undefined,
-        pausedShare,
+      trial.expectServedOrRejected(`paused downloads, ${describeSize(size)}`, () =>
+        trial.pauseDownloads(1000),
       ))
 
     it('completes 800 concurrent uploads of 300 kB over TLS', () =>

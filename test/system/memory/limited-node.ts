@@ -1,4 +1,13 @@
 // A node with default settings under a memory limit, and what the kernel and its metrics report about it.
+//
+// The node runs from the bundle in a control group, which requires root. Clients and services run outside the
+// group, with the segment and buffer sizes of a real network. cgroups v1 does not charge socket buffers
+// against the limit, so the tests configure it to count them, and the node then budgets for them as under
+// cgroups v2. TEST_FREE_SOCKETS=1 leaves them uncounted.
+//
+// TEST_RELEASE chooses the commit of the node: b4c05d60 is 0.7.0, which fails. TEST_CHECKOUT runs a node from
+// another directory. To check the tests themselves, TEST_UNLIMITED=1 removes the limit, and TEST_LOAD=0.05
+// scales the load.
 import { once } from 'node:events'
 import { chmod, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir, totalmem } from 'node:os'

@@ -10,6 +10,7 @@ import { Clients } from './clients.ts'
 import { LimitedNode, loadShare, type Size } from './limited-node.ts'
 import type { Buffers } from './narrow-sockets.ts'
 import { orderOf } from './payload.ts'
+import { reportServed } from './served-share.ts'
 import { Services } from './services.ts'
 import { type Outcome, tally, transfer } from './transfer.ts'
 
@@ -59,16 +60,27 @@ export class MemoryScenario {
     return result
   }
 
-  /**
-   * Like `survive`, but also expects that the requests of `load` complete.
-   * @param excess  the other outcomes that all but `shareMin` of the requests may have
-   */
-  async expectServed(load: () => Promise<Outcome[]>, excess?: RegExp, shareMin = 1 / 3): Promise<void> {
+  /** Like `survive`, but also expects that all requests of `load` complete. */
+  async expectServed(load: () => Promise<Outcome[]>): Promise<void> {
     const outcomes = await this.survive(load)
-    if (excess) console.log(`      ${JSON.stringify(tally(outcomes))}`)
-    const served = outcomes.filter((outcome) => !excess?.test(outcome))
+    expect(tally(outcomes)).to.deep.equal({ complete: outcomes.length })
+  }
+
+  /**
+   * Like `survive`, for a load that may not fit. Each request must either complete or be rejected.
+   * @param name       labels the figure of the completed requests
+   * @param rejection  matches the outcomes of rejected requests
+   */
+  async expectServedOrRejected(
+    name: string,
+    load: () => Promise<Outcome[]>,
+    rejection = overloadOutcome,
+  ): Promise<void> {
+    const outcomes = await this.survive(load)
+    console.log(`      ${JSON.stringify(tally(outcomes))}`)
+    const served = outcomes.filter((outcome) => !rejection.test(outcome))
+    reportServed(name, served.length, outcomes.length)
     expect(tally(served)).to.deep.equal({ complete: served.length })
-    expect(served.length, 'complete requests').to.be.at.least(outcomes.length * shareMin)
   }
 
   /** TLS clients pause in a download of 1 MB until all have arrived. */

@@ -1,5 +1,14 @@
 // Ten times the load that fits into 256 MB, in a seeded mix, against a node with default settings. The seed
 // also selects the node's size and the peers' buffers, so that eight seeds in a row cover all combinations.
+//
+// Beside a series of plans, the mix of protocols, bodies, plugins and slow peers rises to 12,000 stalled
+// transfers. It keeps pace with the node, and stops rising after 50 seconds, so on two cores it reaches about
+// 9 times what fits in 256 MB, and 5 times in 512 MB. Each transfer must either complete with the correct
+// bytes, or be rejected within 10 seconds per worker, not counting its upload, its wait for memory and its
+// peers' pauses. Afterward, the budget's use must return to its idle value.
+//
+// TEST_SEED sets the first seed, and TEST_SEEDS their number. A seed determines the transfers, but not their
+// timing. A shipped plugin that accesses a body or queues records needs a route in mix.ts.
 import { setTimeout } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'

@@ -1,4 +1,6 @@
-// TEST_CASES keeps the cases whose names match a pattern, and TEST_RELEASE chooses the commit of the node.
+// Bounds the bytes that survive young collections, for a request through each plugin. It needs no control
+// group. TEST_CASES keeps the cases whose names match a pattern, and TEST_RELEASE chooses the commit of the
+// node.
 import { expect } from 'chai'
 import { PromotionTrial } from './promotion-cases.ts'
 

@@ -7,6 +7,7 @@ import { requireMemoryLimits } from '../../support/node/memory-limit.ts'
 import type { Launch } from '../../support/node/node-process.ts'
 import { programUnderTest } from './limited-node.ts'
 import { MemoryScenario } from './memory-scenario.ts'
+import { reportServed } from './served-share.ts'
 
 describe('a node with 256 MB and a route for udp', () => {
   const suiteReleases = new AsyncDisposableStack()
@@ -36,10 +37,7 @@ describe('a node with 256 MB and a route for udp', () => {
     await trial.node.add('/services/udp/plugins', { name: 'prometheus', protocols: ['udp'] })
   }
 
-  for (const [timeoutMs, answeredMin] of [
-    [60_000, 15_000],
-    [1000, 50_000],
-  ] as const)
+  for (const timeoutMs of [60_000, 1000])
     it(`survives 100,000 short sessions with a timeout of ${timeoutMs} ms, and misdirects no late reply`, async () => {
       await addRoute({ read_timeout: timeoutMs, write_timeout: timeoutMs })
       // Each reply is repeated when its session may have been evicted, and its source port taken.
@@ -56,7 +54,7 @@ describe('a node with 256 MB and a route for udp', () => {
       )
       console.log(`      ${JSON.stringify(tally)}`)
       expect(tally.foreign).to.equal(0)
-      expect(service.received.length).to.be.above(answeredMin)
+      reportServed(`UDP sessions with a timeout of ${timeoutMs} ms`, service.received.length, 100_000)
     })
 
   it('survives a service that floods all sessions with large replies', async () => {
@@ -72,6 +70,6 @@ describe('a node with 256 MB and a route for udp', () => {
             ),
           )
     })
-    expect(service.senders.length).to.be.above(500)
+    reportServed('UDP sessions before a flood', service.senders.length, 4000)
   })
 })

@@ -1,4 +1,6 @@
-// The largest OpenAPI documents and the costliest bodies must neither kill a small node nor block its worker.
+// The largest OpenAPI documents and the costliest bodies must neither kill a small node nor block its worker,
+// also when the document is edited or the node restarts. The test prints the longest event loop iteration of
+// each step.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
