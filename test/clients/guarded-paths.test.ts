@@ -1,5 +1,9 @@
 // Generated paths for Tomcat and Express behind a node. The servers themselves report which page a path
 // reaches. TEST_SEED chooses the paths, and TEST_RELEASE the commit of the node.
+//
+// After `.ci/release paths` has installed the servers, run this file by itself with:
+//   programs=$PWD/node_modules/.cache/programs
+//   export TEST_TOMCAT_JARS=$programs/tomcat TEST_EXPRESS=$programs/express/node_modules/express
 import { mkdtemp, rm } from 'node:fs/promises'
 import { Agent } from 'node:http'
 import { tmpdir } from 'node:os'

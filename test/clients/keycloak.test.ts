@@ -1,5 +1,9 @@
 // Sign-in with the real Keycloak. Its start takes most of the time, so all suites that need it run from this
 // file.
+//
+// `kc.sh` and `oauth2-proxy` must be on the PATH. After `.ci/release identity` has installed them:
+//   programs=$PWD/node_modules/.cache/programs
+//   export PATH=$programs/keycloak-26.5.6/bin:$programs/bin:$PATH
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { adminSignInSuite } from './keycloak/admin-sign-in-suite.ts'

@@ -1,5 +1,9 @@
 // The manual's examples of opentelemetry and zipkin, with the OTLP receiver of the OpenTelemetry Collector
 // and with Zipkin.
+//
+// Zipkin requires Java 17 or newer, and its jar:
+//   mvn -q dependency:copy -Dartifact=io.zipkin:zipkin-server:3.5.1:jar:exec -DoutputDirectory="$HOME/zipkin"
+//   export TEST_ZIPKIN_JAR=~/zipkin/zipkin-server-3.5.1-exec.jar
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'

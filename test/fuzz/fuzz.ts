@@ -1,6 +1,9 @@
 // `npm run fuzz -- --minutes 10`: repeats the property tests of this folder, each round with new seeds,
 // until the time is up or a test fails. Default 5 minutes. `npm run fuzz -- lanes …`: see lanes/lanes.ts.
 // `-- http2 …`: see http2/http2.ts.
+//
+// `lanes` replays a seed with `--seed`. `http2` prints a command to replay each finding, and counts the known
+// differences from node:http2, which http2/differences.ts lists.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { systemClock } from '../../src/base/clock.ts'

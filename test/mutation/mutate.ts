@@ -1,5 +1,18 @@
 // npm run mutate: breaks the code that decides access in random places, and lists those where no test fails.
-// docs/internals/testing.md says what to do with a survivor.
+//
+//   npm run mutate -- --seed 7 --count 50                      a sample
+//   npm run mutate -- src/admin/server/access-control.ts:100   all mutants of a line, a file or a directory
+//   npm run mutate -- 4a7202e28e                               one mutant, by its id in the list of survivors
+//
+// For each survivor, add a test of the behaviour, or delete the code if nothing needs it. If the mutant
+// changes no behaviour, give the reason in equivalent-mutants.ts. Survivors do not change the exit code. Only
+// the tests of a mutant's area in scope.ts run, so a survivor may still fail a test elsewhere. Messages,
+// which are strings with two words in a row, are not mutated. That also excludes SQL.
+//
+// The mutants come from StrykerJS. Its test runner sees only the code in mocha's own thread, and many tests
+// start nodes and workers. So each test file first runs in an instrumented copy of the checkout, where every
+// process and thread records the mutants that it reaches. For all areas, that takes about five minutes on two
+// cores.
 import { availableParallelism, constants } from 'node:os'
 import { relative, resolve } from 'node:path'
 import { signalAll } from '../runner/timed-process.ts'

@@ -1,4 +1,4 @@
-// The code that decides access, and the tests that may detect its mutants.
+// The code that decides access, and the tests that may detect its mutants. Add new code of that kind here.
 import { globSync } from 'node:fs'
 import { root } from '../support/sources.ts'
 

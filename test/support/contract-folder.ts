@@ -1,4 +1,5 @@
-// Samples and recordings that are stored next to the repository. Tests read them in place.
+// Samples and recordings that are stored next to the repository. Tests read them in place. test/README.md
+// lists their sources.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './sources.ts'

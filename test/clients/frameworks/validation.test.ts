@@ -1,5 +1,9 @@
 // oas-validation in front of FastAPI, Django REST and Spring Boot, each with the document that it generates.
 // TEST_SEED changes schemathesis' requests.
+//
+// After `.ci/release frameworks` has installed the programs, run this file by itself with:
+//   programs=$PWD/node_modules/.cache/programs
+//   export TEST_FRAMEWORKS_PYTHON=$programs/frameworks/bin/python TEST_SPRING_JARS=$programs/spring
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { readPage } from '../../support/manual/reader.ts'

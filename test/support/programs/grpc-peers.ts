@@ -8,6 +8,9 @@
 // With `PORT usual` or `PORT strict`, the programs in Go and Java are servers that echo `/test.Echo/both`.
 // With the metadata `failure-bytes`, a call ends with ABORTED and a text of that length. A strict server
 // allows two calls on a connection, and retires each connection after a second.
+//
+// After `.ci/release languages` has installed the jars of grpc-java, run a test by itself with:
+//   export TEST_GRPC_JARS=$PWD/node_modules/.cache/programs/grpc-java
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { EventEmitter } from 'node:events'
 import { join } from 'node:path'

@@ -1,4 +1,21 @@
-// A day of autoscaling, compressed. TEST_SEED chooses another day, and TEST_RELEASE the commit of the nodes.
+// A day of autoscaling, in three to six minutes. Two control planes, two ordinary nodes and two data planes
+// run with a keyring and 12,000 API keys, each in its own network namespace and with its own host name. The
+// nodes that proxy traffic start from a snapshot of the first one's working directory. They quit, get killed,
+// silently lose their network and come back with old key files, and the control planes restart. Meanwhile, a
+// client revokes and adds keys through nginx, and tries those keys on every node.
+//
+// checker.ts evaluates the run from the HTTP exchanges alone:
+// - Once a revocation has returned, no node accepts the key unless the response listed that node. A node
+//   whose row was removed is exempt until its /health shows that it has reached the datastore. It then has 3
+//   seconds to register, but this grace period only covers revocations made after that contact.
+// - No confirmed write is lost.
+// - Each node catches up within two minutes after a fault is repaired, and in the end agrees with the Admin
+//   API on every key that was written.
+// - Most write responses list no node. Otherwise, always listing every node would satisfy the first
+//   condition.
+//
+// TEST_SEED determines the order of the events and their nodes, but not their timing. TEST_RELEASE chooses
+// the commit of the nodes: d894d1b7 is 0.5.0, which fails.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { randomFor } from '../../simulation/chance.ts'

@@ -1,4 +1,8 @@
 // A control plane and its data plane, whose statements for Postgres pass a relay that records lookups.
+//
+// At 50 writes per second, requests for unchanged consumers must never cause a lookup or receive a 503. All
+// requests, cached or not, must also get their responses while a disk stalls. TEST_RELEASE=b4c05d60 runs
+// 0.7.0, which fails.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'

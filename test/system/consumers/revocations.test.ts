@@ -1,4 +1,9 @@
 // Revocations on real nodes whose caches hold few of their callers, so that requests read the local copy.
+//
+// 7,000 individual changes and 12 bulk changes reach 20,000 consumers while nodes are killed, paused and
+// restarted, disks stall, and Postgres fails over. Once a node has confirmed a change, it must never return
+// the previous status. A preloaded library stalls the disks, so the test requires a C compiler.
+// TEST_LOAD=0.05 keeps all faults, with fewer individual changes.
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'

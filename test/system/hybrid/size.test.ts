@@ -1,4 +1,5 @@
-// Many data planes, and many routes on a slow link. TEST_FULL_SIZE=1 takes some minutes.
+// Many data planes, and many routes on a slow link. TEST_FULL_SIZE=1 starts thirty data planes, and loads
+// 100,000 routes at 2 Mbit/s, which takes some minutes.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { unknownNodeWaitMs } from '../../../src/cluster/membership/roster.ts'

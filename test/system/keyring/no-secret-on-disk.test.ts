@@ -1,4 +1,7 @@
 // Writes a secret into every masked field by every way, and searches all that Postgres and the nodes keep.
+//
+// It also runs the commands of docs/reference/erasure.md. If it fails for a new field, add a value for that
+// field to marked-entities.ts.
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'

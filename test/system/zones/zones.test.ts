@@ -1,4 +1,7 @@
-// Real nodes in two zones that are 40 ms apart, with eight servers in each and one standby.
+// Real nodes in two zones that are 40 ms apart (zone-link.ts), with eight servers in each and one standby.
+// The nodes reach Postgres without a delay. With each algorithm and protocol, no request may leave its zone
+// while that zone is healthy, and none may fail while a zone's servers stop one by one. The test requires
+// root and /dev/net/tun.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'

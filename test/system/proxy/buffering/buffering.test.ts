@@ -1,5 +1,10 @@
 // Seeded bodies of all sizes pass a real node, with slow peers, aborts, retries and a disk that fails.
 // TEST_SEED chooses other exchanges, and TEST_EXCHANGES their number in each test. No seed fixes the timing.
+//
+// Bodies of up to 16 MiB go in both directions, with both framings, over HTTP/1.1 and HTTP/2. Both ends
+// compare every byte. A partial body must never be mistaken for a complete one, and the budgets and the disk
+// must be empty afterward. The test requires root, `chattr` and Linux 6. Add `--timeout 0` for many
+// exchanges.
 import { mkdtemp, readdir, readlink, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,6 +1,12 @@
-// Pairs each way to reject a request with each other plugin, on a real node; properties.ts has the properties
-// that must hold. TEST_SEED draws other pairs, TEST_FULL_SIZE tries all pairs in all scopes, TEST_PAIRS keeps
-// those that match a pattern, and TEST_RELEASE chooses the commit of the node.
+// Pairs each way to reject a request with each other plugin, in five scopes, on a real node. A rejected
+// request must stay rejected, forged headers must not get through, data must remain unchanged, and `troop
+// explain` must predict the actual status. properties.ts lists the exceptions and their reasons. Each shipped
+// plugin needs an entry in samples.ts.
+//
+// By default, about 650 pairs run: the two request validators with every other sample, and more that
+// TEST_SEED draws. TEST_FULL_SIZE=1 tries all pairs in all scopes, about 31,000, in 16 minutes of CPU time.
+// TEST_PAIRS keeps those that match a pattern such as `^acl.*redirect`. TEST_RELEASE chooses the commit of
+// the node: b4c05d60 is 0.7.0, which fails.
 
 import { expect } from 'chai'
 import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'

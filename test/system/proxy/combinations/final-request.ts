@@ -1,4 +1,5 @@
-// Checks that each protection covers the request as the service gets it, over both protocols. Each function
+// Checks that each protection covers the request as the service gets it, over both protocols, for shipped
+// plugins, TypeScript, Lua and plugin servers. channels.ts and late-changes.ts list the cases. Each function
 // returns the violations.
 import { until } from '../../../support/wait.ts'
 import { channels, hasForgedValue, protectionsFor, variantOf } from './channels.ts'

@@ -1,6 +1,8 @@
 // Random plugins, protocols, destinations and callers on a real node, with a write before and during each
 // round. A round has as many calls as the node has request slots, and more bytes than it has memory for
 // bodies.
+//
+// TEST_SEEDS sets the number of seeds.
 import type { ClientHttp2Session } from 'node:http2'
 import http2 from 'node:http2'
 import { expect } from 'chai'
