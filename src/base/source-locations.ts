@@ -1,14 +1,9 @@
 // Maps locations in the bundle to locations in the sources, for stack traces. Node's own support parses each
 // source map when it loads the file, in every thread. This module reads a map only when an error needs it.
 import { readFileSync } from 'node:fs'
+import { SourceMap } from 'node:module'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { packageFile } from './package-file.ts'
-import { findMapping } from './source-mappings.ts'
-
-interface SourceMap {
-  readonly sources: readonly string[]
-  readonly mappings: string
-}
 
 /** Cache size. A repeating error has the same locations each time. A full cache takes about 300 kB. */
 const cachedLocationsMax = 1000
@@ -16,7 +11,7 @@ const cachedLocationsMax = 1000
 export class SourceLocations {
   readonly #bundleUrl: string
   readonly #locations = new Map<string, string>()
-  /** A map takes up to a megabyte, so the garbage collector may free it. */
+  /** A parsed map takes up to 10 MB, so the garbage collector may free it. */
   readonly #maps = new Map<string, WeakRef<SourceMap>>()
 
   /** @param bundle  the folder of the bundle */
@@ -48,12 +43,12 @@ export class SourceLocations {
   }
 
   #find(url: string, line: number, column: number | undefined): string | undefined {
-    const map = this.#mapOf(url)
-    const location = findMapping(map?.mappings ?? '', line - 1, (column ?? Number.POSITIVE_INFINITY) - 1)
-    const source = location && map?.sources[location.source]
-    // A line that the bundler has added has no source.
-    if (!source) return undefined
-    return format(new URL(source, url).href, location.line + 1, column && location.column + 1)
+    const entry = this.#mapOf(url)?.findEntry(line - 1, (column ?? Number.POSITIVE_INFINITY) - 1)
+    // For a line that the bundler has added, `findEntry` returns the entry of an earlier line.
+    if (!entry || !('originalSource' in entry) || entry.generatedLine !== line - 1 || !entry.originalSource)
+      return undefined
+    const source = new URL(entry.originalSource, url).href
+    return format(source, entry.originalLine + 1, column && entry.originalColumn + 1)
   }
 
   #mapOf(url: string): SourceMap | undefined {
@@ -61,7 +56,7 @@ export class SourceLocations {
       const path = fileURLToPath(`${url}.map`)
       // The message of an error can contain lines that look like frames.
       if (!pathToFileURL(path).href.startsWith(this.#bundleUrl)) return undefined
-      const map: SourceMap = this.#maps.get(path)?.deref() ?? JSON.parse(readFileSync(path, 'utf8'))
+      const map = this.#maps.get(path)?.deref() ?? new SourceMap(JSON.parse(readFileSync(path, 'utf8')))
       this.#maps.set(path, new WeakRef(map))
       return map
     } catch {
