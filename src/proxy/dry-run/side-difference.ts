@@ -1,11 +1,11 @@
 // Classifies the difference between how the current and the planned configuration handle one request. A guard
 // is a plugin that can reject a request.
 import { isDeepStrictEqual } from 'node:util'
+import { decodeHeader } from '../../base/http/header-text.ts'
 import { isSecurityRole } from '../../model/plugin-traits.ts'
 import { traitsKey } from '../../plugins/api/shipped.ts'
 import { recordText } from '../../reports/record-text.ts'
 import type { MessageDifference, ShadowGroup, ShadowSide } from '../../reports/shadow-report.ts'
-import { readableText } from '../http/readable-text.ts'
 import type { IncomingRequest } from '../http/request.ts'
 import { parseTarget } from '../http/url.ts'
 import type { PluginStep } from '../pipeline/plugin-chains.ts'
@@ -70,8 +70,8 @@ export function describeDifference(
     without: after.shown.status === null ? lostGuards(before, after) : [],
     is_certain: isCertain(before) && isCertain(after),
     is_mixed: false,
-    method: recordText(readableText(method)),
-    path: pathTemplate(before, after) ?? recordText(readableText(path)),
+    method: recordText(decodeHeader(method)),
+    path: pathTemplate(before, after) ?? recordText(decodeHeader(path)),
     ...(validation && { validation }),
   }
 }

@@ -1,10 +1,10 @@
 // The headers in a log record: names in lower case, secrets masked, and repeated fields joined.
+import { decodeHeader } from '../../base/http/header-text.ts'
 import { type JsonObject, setMember } from '../../base/json.ts'
 import { type JsonWriter, jsonOf, LazyPart } from '../../base/logs/record-draft.ts'
 import { redacted } from '../../base/secret-text.ts'
 import type { SecretNames } from '../access-log/secret-names.ts'
 import type { Headers } from '../http/headers.ts'
-import { readableText } from '../http/readable-text.ts'
 
 /** Bounds the number of values that a `JsonWriter` caches, and the search for repeated names. */
 const writtenFieldsMax = 64
@@ -25,7 +25,7 @@ export class LoggedHeaders extends LazyPart {
       const name = header.lower
       if (wanted !== undefined && name !== wanted) continue
       const before = Object.hasOwn(object, name) && object[name] !== redacted ? `${object[name]}, ` : ''
-      setMember(object, name, before + readableText(this.#secretNames.maskHeader(name, value)))
+      setMember(object, name, before + decodeHeader(this.#secretNames.maskHeader(name, value)))
     }
     return object
   }
@@ -57,4 +57,4 @@ function hasMemberPerField(headers: Headers): boolean {
   })
 }
 
-const readableJson = (value: unknown) => jsonOf(value, readableText)
+const readableJson = (value: unknown) => jsonOf(value, decodeHeader)
