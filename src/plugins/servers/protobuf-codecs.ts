@@ -1,4 +1,7 @@
 // Reads and writes the few forms of Protocol Buffers that Go plugin servers use, as plain data.
+//
+// The message types of protobufjs 8.8 do not suit this protocol. They read a field of the wrong type as its
+// zero value, write a number in a string field as an empty string, and reject JSON that is 50 levels deep.
 import type { Reader, Writer } from 'protobufjs'
 
 export interface Codec {
