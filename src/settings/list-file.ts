@@ -1,5 +1,5 @@
 // Reads the lines of a file with tokens or keys.
-import { decodeText } from '../base/text.ts'
+import { decoderFor } from '../base/text-decoding.ts'
 
 export interface ListLine {
   /** The line number, starting at 1. */
@@ -10,8 +10,8 @@ export interface ListLine {
 /** Returns the lines that have more than a comment. A `#` inside a word does not start a comment. */
 export function parseListFile(bytes: Buffer): ListLine[] {
   // Tokens and keys are ASCII, so a comment in a legacy encoding must not make the file invalid.
-  const content = decodeText(bytes) ?? bytes.toString('utf8')
-  return content
+  return decoderFor(bytes)
+    .decode(bytes)
     .split(/\r\n|\r|\n/)
     .map((line, index) => ({ number: index + 1, text: line.replace(/(^|\s)#.*/s, '').trim() }))
     .filter(({ text }) => text !== '')

@@ -1,7 +1,7 @@
 // Reads secrets from the files that settings such as `postgres.password_file` point to.
 import { readFile } from 'node:fs/promises'
 import { codeOf, describeError } from '../base/errors.ts'
-import { decodeText } from '../base/text.ts'
+import { decodeText } from '../base/text-decoding.ts'
 import { isTokenSetting, parseTokenFile, type TokenFile, withoutTokens } from './admin-tokens.ts'
 import type { ConfigIssue } from './errors.ts'
 import { parseListFile } from './list-file.ts'

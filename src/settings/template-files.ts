@@ -2,7 +2,7 @@
 import { readFile, stat } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
 import { findTemplateError } from '../base/http/error-templates.ts'
-import { decodeText } from '../base/text.ts'
+import { decodeText } from '../base/text-decoding.ts'
 import type { Values } from './settings.ts'
 
 export const templateSettings = [

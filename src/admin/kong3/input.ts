@@ -3,7 +3,8 @@
 import type { Context } from 'koa'
 import { isObject, type Json, type JsonObject, tryParseJson } from '../../base/json.ts'
 import { type ParseMemory, reserveToParse } from '../../base/parsing/parse-memory.ts'
-import { decodeText, isStorable } from '../../base/text.ts'
+import { isStorable } from '../../base/text.ts'
+import { decodeText } from '../../base/text-decoding.ts'
 import {
   checkMemoryToValidate,
   inputCost,

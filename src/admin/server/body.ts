@@ -13,7 +13,7 @@ import {
   reserveToParse,
 } from '../../base/parsing/parse-memory.ts'
 import { quotingCost } from '../../base/parsing/text-cost.ts'
-import { decodeText } from '../../base/text.ts'
+import { decodeText } from '../../base/text-decoding.ts'
 import { badRequest, bodyTooLarge, unknownContentType } from './errors.ts'
 import { checkFieldCount, type Parameter, parseForm, parseFormBody } from './form.ts'
 

@@ -5,7 +5,7 @@ import { open, opendir, realpath, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../errors.ts'
 import { tryParseJson } from '../json.ts'
-import { decodeText } from '../text.ts'
+import { decodeText } from '../text-decoding.ts'
 import { pathBelow, type VaultFiles } from '../vault-files.ts'
 
 /** docs/reference/vaults.md states these bounds. */

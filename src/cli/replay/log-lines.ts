@@ -2,9 +2,9 @@
 import { createReadStream } from 'node:fs'
 import { resolve } from 'node:path'
 import { pipeline } from 'node:stream'
-import { StringDecoder } from 'node:string_decoder'
 import { createGunzip } from 'node:zlib'
 import { codeOf, describeError, TroopError } from '../../base/errors.ts'
+import { decoderFor } from '../../base/text-decoding.ts'
 
 /** A line of this length holds a batch of about 5,000 records, and parsing it takes about 40 MB. */
 export const lineLengthMax = 8 * 2 ** 20
@@ -40,8 +40,8 @@ export function logName(name: string): string {
 }
 
 async function decompress(source: Chunks): Promise<Chunks> {
-  const [magic, chunks] = await peek(source)
-  return magic === '1f8b' ? gunzip(chunks) : chunks
+  const [head, chunks] = await peek(source)
+  return head.toString('hex', 0, 2) === '1f8b' ? gunzip(chunks) : chunks
 }
 
 /** zlib ends without an error at a zero byte after a member, although further members can follow. */
@@ -60,15 +60,13 @@ async function* gunzip(source: Chunks): AsyncGenerator<Buffer> {
 }
 
 async function* decode(source: Chunks): AsyncGenerator<string> {
-  const [mark, chunks] = await peek(source)
-  const utf16 =
-    (mark === 'fffe' || mark === 'feff') && new TextDecoder(mark === 'fffe' ? 'utf-16le' : 'utf-16be')
-  const utf8 = new StringDecoder()
-  for await (const chunk of chunks) yield utf16 ? utf16.decode(chunk, { stream: true }) : utf8.write(chunk)
+  const [head, chunks] = await peek(source)
+  const decoder = decoderFor(head)
+  for await (const chunk of chunks) yield decoder.decode(chunk, { stream: true })
 }
 
-/** Returns the first two bytes in hex, and all chunks. */
-async function peek(source: Chunks): Promise<[string, Chunks]> {
+/** Returns at least the first two bytes, and all chunks. */
+async function peek(source: Chunks): Promise<[Buffer, Chunks]> {
   const iterator = source[Symbol.asyncIterator]()
   let head = Buffer.alloc(0)
   while (head.length < 2) {
@@ -80,5 +78,5 @@ async function peek(source: Chunks): Promise<[string, Chunks]> {
     yield head
     yield* { [Symbol.asyncIterator]: () => iterator }
   }
-  return [head.toString('hex', 0, 2), all()]
+  return [head, all()]
 }

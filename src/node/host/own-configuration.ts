@@ -4,7 +4,7 @@
 import { inlineFiles, type NamedFile, readFiles } from '../../admin/declarative/reading/input-files.ts'
 import { parsePlainYaml } from '../../admin/declarative/yaml/plain-yaml.ts'
 import { loadYaml } from '../../base/packages.ts'
-import { decodeText } from '../../base/text.ts'
+import { decodeText } from '../../base/text-decoding.ts'
 import type { Config } from '../../settings/config.ts'
 
 /** A larger file is taken to have entities, because parsing it would block the agent. */

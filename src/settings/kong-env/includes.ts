@@ -4,7 +4,7 @@ import { globSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
-import { decodeText } from '../../base/text.ts'
+import { decoderFor } from '../../base/text-decoding.ts'
 import type { KongVariable } from './kong-env.ts'
 import { parseStatements, parseValue, type Statement, unquote } from './nginx-syntax.ts'
 
@@ -106,15 +106,13 @@ async function read(path: string): Promise<Directive[]> {
     const reason = codeOf(error) === 'ENOENT' ? 'there is no such file' : 'the file cannot be read'
     throw new IncludeUnusable(reason, path)
   })
-  // A file in a legacy encoding is valid if only its comments go beyond ASCII.
-  const decoded = decodeText(bytes)
-  const statements = parseStatements(decoded ?? bytes.toString('latin1'))
+  const statements = parseStatements(decoderFor(bytes).decode(bytes))
   if ('reason' in statements) throw new IncludeUnusable(statements.reason, `${path}:${statements.line}`)
   return statements.map(({ name, tokens, line }) => {
     const origin = `${path}:${line}`
     if (name === 'include') throw new IncludeUnusable('has a nested include', origin)
-    if (decoded === undefined && /[^\0-\x7f]/.test(tokens.join()))
-      throw new IncludeUnusable('is not saved as UTF-8', origin)
+    // Invalid bytes have become U+FFFD. They are harmless only in comments.
+    if (tokens.join().includes('\ufffd')) throw new IncludeUnusable('is not saved as UTF-8', origin)
     return { name, tokens, origin }
   })
 }

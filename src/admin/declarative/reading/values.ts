@@ -2,7 +2,7 @@
 // used: it loses the locations, and rejects harmless files that use a key or an anchor many times.
 
 import { isObject } from '../../../base/json.ts'
-import { decodeText } from '../../../base/text.ts'
+import { decodeText } from '../../../base/text-decoding.ts'
 import { FileInvalid, NotFilled, ValueDoubtful } from '../errors.ts'
 import { parseLibraryYaml, quoteAsteriskHint } from '../yaml/library-yaml.ts'
 import { LineIndex } from '../yaml/line-index.ts'

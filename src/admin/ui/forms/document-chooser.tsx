@@ -1,6 +1,6 @@
 // Fills a field with the text of a file.
 import { useState } from 'preact/hooks'
-import { decodeText } from '../../../base/text.ts'
+import { decodeText } from '../../../base/text-decoding.ts'
 import type { FieldProps } from './control-props.ts'
 
 /** The Admin API does not accept larger requests, and such a text would freeze the page. */

@@ -3,7 +3,7 @@
 import { signal } from '@preact/signals'
 import { useEffect, useState } from 'preact/hooks'
 import type { JsonObject } from '../../../base/json.ts'
-import { decodeText } from '../../../base/text.ts'
+import { decodeText } from '../../../base/text-decoding.ts'
 import type { ConfigurationReport } from '../../../reports/configuration-change.ts'
 import { ConfirmButton, useAction, WriteFailure } from '../parts/buttons.tsx'
 import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
