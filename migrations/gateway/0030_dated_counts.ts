@@ -123,8 +123,8 @@ const periodsFunction = `
   $create$, current_schema()); end $do$`
 
 /**
- * Has the arithmetic of src/base/window-count.ts. Each size has a row in the table of rate-limiting, under the
- * identifier `<hash>:<size>`. Its `used` has the number of the window, its count, the previous count, the
+ * Has the arithmetic of src/base/window-count.ts. Each size has a row in the table of rate-limiting, under
+ * the identifier `<hash>:<size>`. Its `used` has the number of the window, its count, the previous count, the
  * present part and the eight marks; a row stored by 0.4.0 has only the first three. A call of the window
  * before is judged by the count of that window alone, and its result describes that window.
  */

@@ -9,18 +9,12 @@ export interface OlderNode {
 }
 
 /** Nodes write a heartbeat every 10 s, and a busy one may miss two. */
-const isSilent = sql`last_seen < clock_timestamp() - interval '30 s'`
+export const isSilent = sql`last_seen < clock_timestamp() - interval '30 s'`
 
 export async function readOlderNodes(db: Kysely<unknown>, version: string): Promise<OlderNode[]> {
   const query = sql<OlderNode>`
     select name, version, ${isSilent} as "isSilent" from nodes where ${isOlder(version)} order by name`
   return (await query.execute(db)).rows
-}
-
-/** Has the effect of `troop cluster force-leave`. A node that has written a heartbeat meanwhile stays. */
-export async function removeSilentNodes<Tables>(db: Kysely<Tables>, names: readonly string[]): Promise<void> {
-  await sql`update nodes set status = 'left', forced_at = clock_timestamp()
-    where name = any(${names}) and status <> 'left' and ${isSilent}`.execute(db)
 }
 
 /** A database stored by 0.1.0 lacks the function `version_parts`. */

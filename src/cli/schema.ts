@@ -1,6 +1,5 @@
 // Access to the datastore's schema for commands.
 
-import { removeSilentNodes } from '../../migrations/gateway/older-nodes.ts'
 import type { GatewayConfiguration } from '../admin/declarative/configuration.ts'
 import { CleanupStack } from '../base/cleanup-stack.ts'
 import { systemClock } from '../base/clock.ts'
@@ -12,6 +11,7 @@ import { buildLogIndexes } from '../datastore/postgres/log-indexes.ts'
 import {
   listMigrations,
   type ModuleMigrations,
+  removeSilentNodes,
   requirePostgres15,
   resetDatabase,
 } from '../datastore/postgres/migrate.ts'
@@ -45,7 +45,9 @@ export interface DatastoreSchema {
    * @param importedKeyId  see `prepareKeyring`
    */
   migrate(report: (line: string) => void, importedKeyId?: string): Promise<void>
-  /** Like `migrate`, but if only silent nodes are too old for it, removes them once `confirm` has resolved. */
+  /**
+   * Like `migrate`, but if only silent nodes are too old for it, removes them once `confirm` has resolved.
+   */
   migrateWithoutSilentNodes(
     report: (line: string) => void,
     confirm: (names: readonly string[]) => Promise<void>,

@@ -3,7 +3,7 @@
 
 import { CompiledQuery, sql } from 'kysely'
 import type { Migration } from 'kysely/migration'
-import { readOlderNodes } from '../../../migrations/gateway/older-nodes.ts'
+import { isSilent, readOlderNodes } from '../../../migrations/gateway/older-nodes.ts'
 import {
   coreMigrations,
   datastoreMigrations,
@@ -233,6 +233,12 @@ async function refuseOlderNodes(db: AnyDatabase, { module }: Comparison): Promis
   if (module.name === coreModule.name) return
   const older = await readOlderNodes(db, oldestVersion)
   if (older.length > 0) throw new OlderNodesRegistered(oldestVersion, older)
+}
+
+/** Has the effect of `troop cluster force-leave`. A node that has written a heartbeat meanwhile stays. */
+export async function removeSilentNodes(db: AnyDatabase, names: readonly string[]): Promise<void> {
+  await sql`update nodes set status = 'left', forced_at = clock_timestamp()
+    where name = any(${names}) and status <> 'left' and ${isSilent}`.execute(db)
 }
 
 interface OtherOwner {

@@ -86,8 +86,8 @@ async function findRecord(
 }
 
 /**
- * An import stored by 0.4.0 has no record. It is the oldest transaction that wrote a row with an id of Kong's.
- * Kong has changed if it has a row from a later transaction, or lacks a row of the import. A restore
+ * An import stored by 0.4.0 has no record. It is the oldest transaction that wrote a row with an id of
+ * Kong's. Kong has changed if it has a row from a later transaction, or lacks a row of the import. A restore
  * renumbers the transactions, so the result may lead to a warning, but never to an import.
  * @returns null if the gateway has none of Kong's rows
  */

@@ -33,8 +33,8 @@ const hasRunningNodes = sql<boolean>`exists (
   select from nodes where status <> 'left' and last_seen > clock_timestamp() - interval '30 s')`
 
 /**
- * The log is complete and has no entity. This also holds for a database stored by 0.4.0, which left no note of
- * a rejected import.
+ * The log is complete and has no entity. This also holds for a database stored by 0.4.0, which left no note
+ * of a rejected import.
  */
 const isUnused = sql<boolean>`(exists (select from events where position = 0)
   and not exists (select from events where body::jsonb ->> 'entity' not in ('log', 'nodes')))`

@@ -74,7 +74,9 @@ export class ClusterMarkerFile implements ClusterMarkerStorage {
     return address.join(' ') === this.#address ? cluster : undefined
   }
 
-  /** A directory stored by 0.7.0 or older has no file, but the receipt of a complete copy has the same facts. */
+  /**
+   * A directory stored by 0.7.0 or older has no file, but the receipt of a complete copy has the same facts.
+   */
   async #readReceipt(): Promise<string | undefined> {
     const { receiptFile, controlFile } = this.#dir
     const receipt = await readReceipt(receiptFile, await readCopyId(controlFile), this.#keyring)

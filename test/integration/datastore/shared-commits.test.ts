@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import pg from 'pg'
+import { versionRequirement } from '../../../migrations/gateway/version-requirement.ts'
 import type { Actor } from '../../../src/base/actor.ts'
 import type { Row } from '../../../src/base/json.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
@@ -184,11 +185,15 @@ describe('a commit that several writes share', () => {
   })
 
   it('lifts a minimum version requirement when its last row is deleted, whatever writes came before', async () => {
+    const condition = { consumers: [{ username: /^newer-/ }] }
+    await versionRequirement({ version: '99.0.0', subject: 'such a name', condition }).up(
+      database.ungated as never,
+    )
     const required = async () =>
-      (await test.query(`select name from migrations_core where name ~ '^requires'`)).length
-    await madeOf(create('ann'), create('bo'))
+      (await test.query(`select from migrations_core where name = 'requires-99.0.0'`)).length
+    await madeOf(create('newer-ann'), create('newer-bo'))
     expect(await required()).to.equal(1)
-    await madeOf(change(await find('ann')), change(await find('bo')))
+    await madeOf(change(await find('newer-ann')), change(await find('newer-bo')))
     expect(await required()).to.equal(0)
   })
 

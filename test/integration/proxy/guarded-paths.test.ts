@@ -421,7 +421,8 @@ describe('a request that a server can read in another way', () => {
     it('is compared with the planned targets in a shadow run', async () => {
       addUpstream('apart', '127.0.0.2')
       await guarded('/admin', { host: 'apart' })
-      const patch = ['planned_targets', null, { id: 'apart', targets: [`127.0.0.1:${server.port}`] }]
+      const targets = [{ target: `127.0.0.1:${server.port}`, weight: 1, isStandby: false, isNew: true }]
+      const patch = ['planned_targets', null, { id: 'apart', upstream: { threshold: 0, targets } }]
       gateway.gateway.setShadow({ patches: JSON.stringify(patch), urgentRoutes: [] })
       await until(() => gateway.gateway.takeShadow() !== 'preparing')
       await expectStatuses({ 200: ['/Admin'] })

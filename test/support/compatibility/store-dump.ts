@@ -112,7 +112,13 @@ async function readLists(): Promise<RecordedLists> {
     ...credentials.map((one) => `consumers/mira/${one}`),
   ]
   const ofRoutes = [
-    ...['services', 'routes', 'upstreams', 'upstreams/pool/targets', 'certificates', 'snis', 'keys'],
+    'services',
+    'routes',
+    'upstreams',
+    'upstreams/pool/targets',
+    'certificates',
+    'snis',
+    'keys',
     ...(hasGroups ? ['consumer_groups', 'consumers/ada/consumer_groups'] : []),
     ...(hasHistory ? ['history'] : []),
   ]

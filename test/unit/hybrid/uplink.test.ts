@@ -17,7 +17,11 @@ describe("a data plane's link to its control plane", () => {
         dials++
         const timer = clock.after(queueMs, () => {
           const [ours, theirs] = duplexPair()
-          openLink(theirs, { clock, handle: () => ({ name: 'hub', hasDatastore: true }), receive() {} })
+          openLink(theirs, {
+            clock,
+            handle: () => ({ name: 'hub', hasDatastore: true, position: 0 }),
+            receive() {},
+          })
           onOpened(ours)
         })
         return { abort: () => timer.cancel() }

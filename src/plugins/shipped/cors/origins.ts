@@ -74,8 +74,8 @@ function patternOf(entry: string): (origin: string) => boolean {
 }
 
 /**
- * `*.` stands for any number of labels. That includes none: read as a regular expression, as Kong
- * does (kong/plugins/cors/handler.lua), `https://*.example.com` matches `https://example.com`, and pages there
+ * `*.` stands for any number of labels. That includes none: read as a regular expression, as Kong does
+ * (kong/plugins/cors/handler.lua), `https://*.example.com` matches `https://example.com`, and pages there
  * rely on it.
  */
 function regexOfWildcard(entry: string): string {

@@ -1,6 +1,5 @@
 import { expect } from 'chai'
 import { compareCopies } from '../../../../src/cli/cluster/copy-results.ts'
-import { ControlUnknown } from '../../../../src/node/control/errors.ts'
 import { type CopyStep, notCompared } from '../../../../src/reports/copy-comparison.ts'
 
 describe('the results of verifying local copies', () => {
@@ -57,8 +56,7 @@ describe('the results of verifying local copies', () => {
       expect(verdictOf(node)).to.have.property('obstacle').that.includes('joined or left')
   })
 
-  it('are errors if a step fails, unless the node is too old to run it', async () => {
+  it('are errors if a step fails', async () => {
     expect((await run({ a: right }, new Error('away'))).verdictOf('a')).to.deep.equal({ error: 'away' })
-    expect((await run(new ControlUnknown('compareCopies'))).verdictOf('a')).to.have.property('obstacle')
   })
 })

@@ -165,11 +165,9 @@ describe('the AI model providers', () => {
       /not recommend for production.*upstream_url to https:..api.anthropic.com.v1.messages/,
     )
     expect(await warningsOf(llm('bedrock'))).match(/not serve Claude, Nova.*upstream_path to .converse/)
-    expect(await warningsOf(llm('anthropic', { upstream_path: '/v1/messages' }))).match(
-      /translated.*rollback/,
-    )
     for (const config of [
       llm('openai'),
+      llm('anthropic', { upstream_path: '/v1/messages' }),
       llm('bedrock', { upstream_path: '/converse' }),
       llm('bedrock', {}, { auth: null }),
     ])

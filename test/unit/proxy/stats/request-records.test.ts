@@ -105,7 +105,8 @@ describe("a node's last rejection of each consumer", () => {
     const node = new NodeFailures({ collect } as never, new ManualClock())
     node.start()
     const find = async (consumer: string, withClaimed = true) => {
-      const found = await node.answers.refusals?.({ filter: { consumer: [consumer], withClaimed } })
+      const filter = { consumer: [consumer], withClaimed }
+      const found = await node.answers.refusals?.({ filter, withServiceErrors: false })
       return (found as RequestRecord[]).map(({ status }) => status)
     }
     return Object.assign(find, { node })
