@@ -1,4 +1,5 @@
 // Server-sent events through the proxy: responses that never end, and in which silence is normal.
+
 import type { ServerResponse } from 'node:http'
 import type { Readable } from 'node:stream'
 import { expect } from 'chai'
@@ -6,6 +7,7 @@ import { Agent } from 'undici'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
+import { route } from '../../support/proxy/models.ts'
 import { trusting } from '../../support/proxy/raw-http.ts'
 import { nextEvent } from '../../support/wait.ts'
 
@@ -29,7 +31,7 @@ for (const scheme of ['http', 'https'] as const) {
     /** Opens a stream, and returns both ends: the upstream's response and the client's reader. */
     async function open(options: TestGatewayOptions = {}): Promise<EventStream> {
       gateway = await new TestGateway(options).start()
-      gateway.addPlugin(gateway.addApi({ request_path: '/', upstream_url: upstream.url }), 'recorder')
+      route.forward(gateway, { path: '/', url: upstream.url }).addPlugin('recorder')
       const source = Promise.withResolvers<ServerResponse>()
       upstream.answer = (_request, response) => {
         response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders()

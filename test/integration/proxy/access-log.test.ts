@@ -243,9 +243,13 @@ describe('the access log', () => {
       expect(response).include(`X-Kong-Request-Id: ${JSON.parse(await next()).request_id}\r\n`)
     })
 
-    it('has the API, and leaves out the members that a request lacks', async () => {
+    it('has the API', async () => {
       await start(api, 'json')
       expect(JSON.parse(await lineOf('/')).api).match(/^api-/)
+    })
+
+    it('leaves out the members that a request lacks', async () => {
+      await start(route, 'json')
       await exchange(gateway.port, 'nonsense\r\n\r\n')
       expect(JSON.parse(await next())).have.keys('time', 'client_ip', 'status', 'body_bytes')
     })

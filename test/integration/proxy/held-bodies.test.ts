@@ -9,6 +9,7 @@ import { type Seen, Upstream } from '../../../src/testing/upstream.ts'
 import { lookUpAnyRow } from '../../support/plugins/late-lookup.ts'
 import { pluginPair } from '../../support/plugins/plugin-pair.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
+import { route, type Subject } from '../../support/proxy/models.ts'
 import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
 import { connect, type RawRequest, type RawResponse } from '../../support/proxy/raw-http.ts'
 
@@ -18,7 +19,7 @@ const heldBytesMax = 100_000
 forEachProtocol('buffered bodies', (way) => {
   let upstream: Upstream
   let gateway: TestGateway
-  let api: Row
+  let subject: Subject
   /** The phases of the plugins `first` and `second`, which each test sets. */
   let first: Phases
   let second: Phases
@@ -33,8 +34,8 @@ forEachProtocol('buffered bodies', (way) => {
         () => second,
       ),
     }).start()
-    api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
-    for (const name of ['first', 'second', 'recorder']) gateway.addPlugin(api, name)
+    subject = route.forward(gateway, { host: 'test', url: upstream.url, streamsBodies: true })
+    for (const name of ['first', 'second', 'recorder']) subject.addPlugin(name)
   })
   after(async () => {
     await gateway.stop()
@@ -182,7 +183,7 @@ forEachProtocol('buffered bodies', (way) => {
       const ends = way.isHttp2 ? undefined : 'close'
       expect([refused.status, refused.headers.connection]).deep.equal([413, ends])
       const { status, body } = await postInPieces('x'.repeat(heldBytesMax), 'x')
-      expect([status, body.slice(-2)]).deep.equal([413, '}\n'])
+      expect([status, body.at(-1)]).deep.equal([413, '}'])
       expect(upstream.requests).equal(asked)
       expect(seen(await post('x'.repeat(heldBytesMax))).body).length(heldBytesMax)
     })
@@ -198,7 +199,7 @@ forEachProtocol('buffered bodies', (way) => {
         },
       }
       second = reads()
-      expect((await post('hell')).body).equal('{"message":"three at most"}\n')
+      expect(JSON.parse((await post('hell')).body)).include({ message: 'three at most' })
       expect((await postInPieces('he', 'll')).status).equal(400)
     })
 
@@ -250,8 +251,7 @@ forEachProtocol('buffered bodies', (way) => {
       first = {
         async access(request, _config, tools) {
           bodies.push((await request.readBody()).toString())
-          if (bodies.length === 1)
-            gateway.catalog.put('plugins', { ...(gateway.addPlugin(api, 'cors') as Row) })
+          if (bodies.length === 1) subject.addPlugin('cors')
           return lookUpAnyRow(tools)
         },
       }
@@ -391,7 +391,11 @@ forEachProtocol('buffered bodies', (way) => {
       second = { headers: (response) => response.changeBody((body) => body) }
       answers({}, 'hello')
       const { status, body, headers } = await get()
-      expect([status, body]).deep.equal([502, 'An invalid response was received from the upstream server\n'])
+      const id = `request_id: ${headers['x-kong-request-id']}\n`
+      expect([status, body]).deep.equal([
+        502,
+        `An invalid response was received from the upstream server\n${id}`,
+      ])
       expect(headers).not.have.property('content-encoding')
       expect(calls).equal(2)
     })

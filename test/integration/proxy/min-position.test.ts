@@ -1,17 +1,18 @@
 // Requests that require a minimum log position, on real sockets at both ends.
+
 import { expect } from 'chai'
-import type { Row } from '../../../src/base/json.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { type Seen, Upstream } from '../../../src/testing/upstream.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
+import { route, type Subject } from '../../support/proxy/models.ts'
 import { ask, connect, type RawResponse } from '../../support/proxy/raw-http.ts'
 import { eventually } from '../../support/wait.ts'
 
 describe('request with X-Troop-Min-Position', () => {
   let upstream: Upstream
   let gateway: TestGateway
-  let api: Row
+  let subject: Subject
 
   beforeEach(async () => {
     upstream = await new Upstream().start()
@@ -23,11 +24,11 @@ describe('request with X-Troop-Min-Position', () => {
 
   async function start(options: TestGatewayOptions = {}): Promise<void> {
     gateway = await new TestGateway(options).start()
-    api = gateway.addApi({ request_host: 'test', upstream_url: `${upstream.url}/old` })
-    gateway.addPlugin(api, 'recorder')
+    subject = route.forward(gateway, { host: 'test', url: `${upstream.url}/old` })
+    subject.addPlugin('recorder')
   }
 
-  const change = () => gateway.catalog.put('apis', { ...api, upstream_url: `${upstream.url}/new` })
+  const change = () => subject.pointTo(`${upstream.url}/new`)
   const asking = (position: number | string, ...more: string[]) =>
     ask(gateway.port, '/', {
       headers: ['Host', 'test', 'X-Troop-Min-Position', String(position), ...more],
@@ -39,7 +40,7 @@ describe('request with X-Troop-Min-Position', () => {
     const asked = asking(gateway.catalog.position() + 1)
     await eventually(() => expect(gateway.catalog.waitedFor.length).equal(1))
     change()
-    expect(seen(await asked).url).equal('/new/')
+    expect(seen(await asked).url).equal('/new')
   })
 
   it('responds with 503 as JSON with Retry-After if the node does not reach the position in time', async () => {
@@ -58,7 +59,7 @@ describe('request with X-Troop-Min-Position', () => {
     expect(upstream.requests).equal(0)
   })
 
-  it('counts and logs a rejected position without an API, and runs no plugins', async () => {
+  it('counts and logs a rejected position without a route, and runs no plugins', async () => {
     await start({ minPositionWaitMs: 1 })
     expect((await asking(99)).status).equal(503)
     expect((await asking('soon')).status).equal(400)
@@ -76,7 +77,7 @@ describe('request with X-Troop-Min-Position', () => {
     await start({ trustedIps: ['10.0.0.0/8'] })
     const ignored = seen(await asking('99, soon', 'X-Kept', '1'))
     expect(ignored.headers).include({ 'x-kept': '1' }).and.not.have.property('x-troop-min-position')
-    expect(ignored.url).equal('/old/')
+    expect(ignored.url).equal('/old')
   })
 
   it('stops waiting when the client disconnects', async () => {

@@ -1,5 +1,6 @@
 // Tests upstreams that repeatedly fail in every possible way. Each failure must give its own status and
 // reason, and leak nothing.
+
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
@@ -8,6 +9,7 @@ import { fairClock } from '../../../support/base/fair-clock.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
 import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
+import { route } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
@@ -57,7 +59,7 @@ describe('failing upstream', () => {
   const port = () => (server.address() as AddressInfo).port
   async function start(options: TestGatewayOptions = {}, url = `http://127.0.0.1:${port()}`): Promise<void> {
     gateway = await new TestGateway(options).start()
-    gateway.addApi({ request_host: 'test', upstream_url: url })
+    route.forward(gateway, { host: 'test', url })
   }
 
   /** The status, or `cut` when the body was truncated. */
@@ -109,7 +111,7 @@ describe('failing upstream', () => {
     expect(await outcome()).equal(200)
   })
 
-  it("responds with 502 while the upstream's name can't be resolved, and keeps a resolved address during a DNS failure", async () => {
+  it("responds with 503 while the upstream's name can't be resolved, and keeps a resolved address during a DNS failure", async () => {
     const dns = await new DnsServer().start()
     try {
       const names = new HostResolver({
@@ -119,7 +121,7 @@ describe('failing upstream', () => {
       })
       await start({ outbound: { resolver: names } }, `http://upstream.test:${port()}`)
       dns.names.set('upstream.test', 'server failure')
-      expect(await outcome()).equal(502)
+      expect(await outcome()).equal(503)
       expect(reasons()).deep.equal({ unresolved: 1 })
       dns.names.set('upstream.test', { addresses: ['127.0.0.1'], ttlSeconds: 0 })
       expect(await outcome()).equal(200)

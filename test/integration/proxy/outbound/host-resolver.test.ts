@@ -1,4 +1,5 @@
 // Resolves the names of upstreams with a real name server over UDP.
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
@@ -21,6 +22,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
 import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
+import { route } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
@@ -383,13 +385,13 @@ describe('host resolver', () => {
       const port = await serve('127.0.0.1')
       if (!(await hasAddress('127.0.0.2'))) this.skip()
       await serve('127.0.0.2', port)
-      gateway.addApi({ request_host: 'test', upstream_url: `http://up.test:${port}` })
+      route.forward(gateway, { host: 'test', url: `http://up.test:${port}` })
       dns.names.set('up.test', { addresses: ['127.0.0.1'], ttlSeconds: 0 })
       expect(await answer()).equal('127.0.0.1')
       dns.names.set('up.test', { addresses: ['127.0.0.2'], ttlSeconds: 0 })
       expect(await answer()).equal('127.0.0.2')
       dns.names.delete('up.test')
-      expect(await answer()).equal(502)
+      expect(await answer()).equal(503)
       expect(reason()).equal('the upstream failed: up.test has no address')
     })
 
@@ -397,7 +399,7 @@ describe('host resolver', () => {
       const port = await serve('127.0.0.1')
       if (!(await hasAddress('127.0.0.2'))) this.skip()
       await serve('127.0.0.2', port)
-      gateway.addApi({ request_host: 'test', upstream_url: `http://up.test:${port}` })
+      route.forward(gateway, { host: 'test', url: `http://up.test:${port}` })
       dns.names.set('up.test', { addresses: ['127.0.0.3', '127.0.0.1', '127.0.0.2'], ttlSeconds: 60 })
       const answers: unknown[] = []
       for (let i = 0; i < 6; i++) answers.push(await answer())
@@ -405,10 +407,10 @@ describe('host resolver', () => {
       expect(answers.filter((one) => one === '127.0.0.2')).length(3)
     })
 
-    it('responds with 502 and a reason if the DNS server never responds @slow', async () => {
-      gateway.addApi({ request_host: 'test', upstream_url: 'http://up.test' })
+    it('responds with 503 and a reason if the DNS server never responds @slow', async () => {
+      route.forward(gateway, { host: 'test', url: 'http://up.test' })
       dns.names.set('up.test', 'silence')
-      expect(await answer()).equal(502)
+      expect(await answer()).equal(503)
       expect(reason()).match(/ETIMEOUT up\.test/)
     })
   })

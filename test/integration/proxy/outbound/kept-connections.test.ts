@@ -5,14 +5,13 @@ import http from 'node:http'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
-import { parseUpstreamUrl } from '../../../../src/kong08/entities/upstream-url.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import type { UpstreamUrl } from '../../../../src/proxy/http/upstream.ts'
 import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
 import type { HttpOutbound } from '../../../../src/proxy/outbound/http-outbound.ts'
 import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { createOutbound } from '../../../support/proxy/outbound.ts'
+import { createOutbound, upstreamAt } from '../../../support/proxy/outbound.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 describe('keep-alive upstream connections', () => {
@@ -44,7 +43,7 @@ describe('keep-alive upstream connections', () => {
     const numbers = new Float64Array(counterCount)
     counters = new ProxyCounters(numbers)
     outbound = createOutbound({ clock, counters: numbers })
-    upstream = parseUpstreamUrl(`http://127.0.0.1:${(server.address() as AddressInfo).port}`) as UpstreamUrl
+    upstream = upstreamAt(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
   })
   afterEach(() => {
     outbound.stop()
@@ -149,7 +148,7 @@ describe('keep-alive upstream connections', () => {
       resolver.resolve = async () => [{ address, family: 4 }]
       outbound = createOutbound({ clock, resolver })
       const { port } = server.address() as AddressInfo
-      upstream = parseUpstreamUrl(`http://moves.test:${port}`) as UpstreamUrl
+      upstream = upstreamAt(`http://moves.test:${port}`)
       expect(await send('GET')).equal(1)
       for (let i = 0; i < 12; i++) {
         clock.advance(1000)

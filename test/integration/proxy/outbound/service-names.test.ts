@@ -9,7 +9,6 @@ import net, { type Server, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
-import { parseUpstreamUrl } from '../../../../src/kong08/entities/upstream-url.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import type { ServiceConnection, Upstream } from '../../../../src/proxy/http/upstream.ts'
 import { briefWaitMs, HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
@@ -21,7 +20,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
 import { freePort } from '../../../support/network/free-port.ts'
-import { createOutbound } from '../../../support/proxy/outbound.ts'
+import { createOutbound, upstreamAt } from '../../../support/proxy/outbound.ts'
 import { eventually, retryUntil, until } from '../../../support/wait.ts'
 
 type Protocol = 'HTTP/1.1' | 'HTTP/2' | 'TCP'
@@ -92,7 +91,7 @@ describe('names of services', () => {
     const { promise, resolve } = Promise.withResolvers<string>()
     const timeouts = { connectMs: 60_000, sendMs: 60_000, readMs: 60_000 }
     const upstream = {
-      ...parseUpstreamUrl(`http://api.test:${port}`),
+      ...upstreamAt(`http://api.test:${port}`),
       isGrpc: protocol === 'HTTP/2',
       ...(retries !== undefined && { service: { ...timeouts, retries, key: 1 } as ServiceConnection }),
     } as Upstream

@@ -7,9 +7,8 @@ import type { AddressInfo } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { expect } from 'chai'
 import { systemClock } from '../../../../src/base/clock.ts'
-import { parseUpstreamUrl } from '../../../../src/kong08/entities/upstream-url.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
-import type { ServiceConnection, UpstreamUrl } from '../../../../src/proxy/http/upstream.ts'
+import type { ServiceConnection } from '../../../../src/proxy/http/upstream.ts'
 import type { HttpOutbound } from '../../../../src/proxy/outbound/http-outbound.ts'
 import {
   certificate,
@@ -18,7 +17,7 @@ import {
   chainKey,
   rootCertificate,
 } from '../../../support/network/certificate.ts'
-import { createOutbound } from '../../../support/proxy/outbound.ts'
+import { createOutbound, upstreamAt } from '../../../support/proxy/outbound.ts'
 
 const defaults: ServiceConnection = {
   connectMs: 5000,
@@ -55,7 +54,7 @@ describe('TLS of services', () => {
 
   /** Returns the name that the server got from the client's certificate, or the error. */
   function ask(own: Partial<ServiceConnection>): Promise<string> {
-    const url = parseUpstreamUrl(`https://localhost:${(server.address() as AddressInfo).port}`) as UpstreamUrl
+    const url = upstreamAt(`https://localhost:${(server.address() as AddressInfo).port}`)
     const headers = Headers.from(['Host', 'localhost'])
     const { promise, resolve } = Promise.withResolvers<string>()
     let body = ''

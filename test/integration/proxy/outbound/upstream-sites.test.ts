@@ -1,4 +1,5 @@
-// HTTPS servers with several sites, each with its own certificate, behind APIs with `preserve_host`.
+// HTTPS servers with several sites, each with its own certificate, behind routes with `preserve_host`.
+
 import { once } from 'node:events'
 import http2, { type Http2SecureServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
@@ -13,6 +14,7 @@ import {
 } from '../../../support/network/certificate.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { connectHttp2, requestHttp2 } from '../../../support/proxy/http2-client.ts'
+import { route } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
 
 describe('HTTPS upstream with several sites', () => {
@@ -48,21 +50,23 @@ describe('HTTPS upstream with several sites', () => {
   })
 
   const names = () => connections.map(({ servername }) => servername)
-  const url = (scheme: string, host: string) =>
-    `${scheme}://${host}:${(server.address() as AddressInfo).port}`
+  const forward = (scheme: string, host: string) => {
+    const url = `${scheme}://${host}:${(server.address() as AddressInfo).port}`
+    route.forward(gateway, { path: '/', url, preservesHost: true })
+  }
   const get = (host: string) => ask(gateway.port, '/', { headers: ['Host', host] })
 
   for (const host of ['127.0.0.1', 'localhost']) {
     it(`sends ${host} as server name, on a separate connection`, async () => {
-      gateway.addApi({ request_path: '/', upstream_url: url('https', host), preserve_host: true })
+      forward('https', host)
       for (const site of ['shop.example', 'a.blog.example:8000', 'SHOP.example.', 'a.blog.example'])
         expect(await get(site)).include({ status: 200, body: site })
       expect(names()).deep.equal(['shop.example', 'a.blog.example'])
     })
   }
 
-  it("accepts only a certificate for the client's host or the name in upstream_url", async () => {
-    gateway.addApi({ request_path: '/', upstream_url: url('https', 'localhost'), preserve_host: true })
+  it("accepts only a certificate for the client's host or the service's host", async () => {
+    forward('https', 'localhost')
     expect((await get('old.example')).status).equal(200)
     expect((await get('other.example')).status).equal(502)
     expect(String(gateway.lines[0]?.fields.error)).include(
@@ -70,15 +74,15 @@ describe('HTTPS upstream with several sites', () => {
     )
   })
 
-  it("sends the name in upstream_url as server name if the client's Host is an IP address", async () => {
-    gateway.addApi({ request_path: '/', upstream_url: url('https', 'localhost.'), preserve_host: true })
+  it("sends the service's host as server name if the client's Host is an IP address", async () => {
+    forward('https', 'localhost.')
     for (const host of ['127.0.0.1:8000', '[::1]', 'localhost'])
       expect((await get(host)).status, host).equal(200)
     expect(names()).deep.equal(['localhost'])
   })
 
   it("sends the client's host as server name of gRPC calls", async () => {
-    gateway.addApi({ request_path: '/', upstream_url: url('grpcs', '127.0.0.1'), preserve_host: true })
+    forward('grpcs', '127.0.0.1')
     const client = await connectHttp2(gateway.tlsPort)
     for (const site of ['shop.example', 'a.blog.example', 'shop.example'])
       expect(await requestHttp2(client, { ':authority': site })).include({ status: 200, body: site })
@@ -87,7 +91,7 @@ describe('HTTPS upstream with several sites', () => {
   })
 
   it('keeps connections to a limited number of sites', async () => {
-    gateway.addApi({ request_path: '/', upstream_url: url('https', '127.0.0.1'), preserve_host: true })
+    forward('https', '127.0.0.1')
     for (const site of ['1', '2', '3', '4', '3', '1'])
       expect((await get(`${site}.blog.example`)).status).equal(200)
     expect(names()).deep.equal(['1', '2', '3', '4', '3'].map((site) => `${site}.blog.example`))

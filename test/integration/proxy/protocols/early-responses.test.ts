@@ -1,4 +1,5 @@
 // Upstreams that respond before they have read a whole upload.
+
 import { once } from 'node:events'
 import net, { type AddressInfo, type Server, type Socket } from 'node:net'
 import tls from 'node:tls'
@@ -8,6 +9,7 @@ import { UpstreamTlsContext } from '../../../../src/proxy/outbound/upstream-tls-
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
+import { route } from '../../../support/proxy/models.ts'
 import { forEachProtocol } from '../../../support/proxy/protocol-variants.ts'
 import { readFullResponse } from '../../../support/proxy/raw-http.ts'
 
@@ -31,7 +33,7 @@ forEachProtocol('early responses', (way) => {
     const { port } = server.address() as AddressInfo
     // With the two addresses of localhost, Node drops a good connection if this process stalls for a second.
     const host = scheme === 'http' ? '127.0.0.1' : 'localhost'
-    gateway.addApi({ request_host: 'test', upstream_url: `${scheme}://${host}:${port}` })
+    route.forward(gateway, { host: 'test', url: `${scheme}://${host}:${port}`, streamsBodies: true })
   }
 
   afterEach(async () => {

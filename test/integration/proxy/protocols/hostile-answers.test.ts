@@ -1,9 +1,11 @@
 // Tests upstreams that send a malformed response, or more than one. The client must never get it as a valid
 // response, and the connection must not carry another request.
+
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
+import { route } from '../../../support/proxy/models.ts'
 import { ask, exchange } from '../../../support/proxy/raw-http.ts'
 import { type HostileResponse, hostileResponses } from './hostile/hostile-responses.ts'
 
@@ -25,8 +27,8 @@ describe('hostile upstream responses', () => {
     })
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     gateway = await new TestGateway().start()
-    const upstream_url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-    gateway.addApi({ request_host: 'test', upstream_url })
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    route.forward(gateway, { host: 'test', url, streamsBodies: true })
   })
   after(async () => {
     await gateway.stop()

@@ -1,4 +1,5 @@
 // A cancelled request counts against the limit of streams until its work has ended (CVE-2023-44487).
+
 import { expect } from 'chai'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import { settingIds } from '../../../../src/proxy/http2/frames.ts'
@@ -17,6 +18,7 @@ import {
   reset,
   types,
 } from '../../../support/proxy/http2-frames.ts'
+import { route } from '../../../support/proxy/models.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
 import { eventually } from '../../../support/wait.ts'
 
@@ -48,7 +50,7 @@ describe('HTTP/2 requests that were cancelled in a slow plugin', () => {
     quickCalls = 0
     upstream = await new Upstream().start()
     gateway = await new TestGateway({ plugins: [slow], limits: { streamsMax } }).start()
-    gateway.addPlugin(gateway.addApi({ request_host: 'test', upstream_url: upstream.url }), 'slow')
+    route.forward(gateway, { host: 'test', url: upstream.url, streamsBodies: true }).addPlugin('slow')
     client = await FrameClient.over(await connect(gateway.port))
     client.send(forStreams(streamsMax, (id) => request(id, ['x-slow', '1'])))
     await eventually(() => expect(slowCalls.length).equal(streamsMax))

@@ -1,5 +1,6 @@
 // Tests HTTP/2 frame by frame: input that a well-behaved client cannot send, and input that uses too many
 // resources.
+
 import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
@@ -16,6 +17,7 @@ import {
   request,
   types,
 } from '../../../support/proxy/http2-frames.ts'
+import { route } from '../../../support/proxy/models.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
 import { eventually } from '../../../support/wait.ts'
 
@@ -39,7 +41,7 @@ function suite(isEncrypted: boolean): void {
   beforeEach(async () => {
     upstream = await new Upstream().start()
     gateway = await new TestGateway().start()
-    gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
+    route.forward(gateway, { host: 'test', url: upstream.url, streamsBodies: true })
     client = isEncrypted
       ? await FrameClient.connect(gateway.tlsPort)
       : await FrameClient.over(await connect(gateway.port))
@@ -308,6 +310,8 @@ function suite(isEncrypted: boolean): void {
   })
 
   it('refuses the streams above the limit, and serves the others @slow', async () => {
+    // All responses must fit into the connection's first window.
+    upstream.answer = (_request, response) => response.end('some')
     client.send(...Array.from({ length: 129 }, (_, i) => request(1 + 2 * i)))
     expect(await client.fate(257)).equal(`reset ${refusedStream}`)
     expect(await client.fate(255)).equal('answered')

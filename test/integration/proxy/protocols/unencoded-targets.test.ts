@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { connectHttp2, requestHttp2 } from '../../../support/proxy/http2-client.ts'
-import { api, route } from '../../../support/proxy/models.ts'
+import { route } from '../../../support/proxy/models.ts'
 import { forEachParserPathAndModel } from '../../../support/proxy/parser-paths.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
 import { nextEvent } from '../../../support/wait.ts'
@@ -58,9 +58,9 @@ forEachParserPathAndModel('a target that is not percent-encoded', (lane, model) 
     expect(JSON.parse((await askOverHttp2(`/${cafe}?q=${cafe}`)).body).url).equal('/caf%C3%A9?q=caf%C3%A9')
   })
 
-  it('is checked by the security plugin of its route or API', async () => {
+  it('is checked by the security plugin of its route', async () => {
     route.forward(gateway, { path: '/r/café', url: upstream.url }).addPlugin('key-auth')
-    api.forward(gateway, { path: '/a', url: upstream.url }).addPlugin('key-auth', { key_names: ['apikey'] })
+    route.forward(gateway, { path: '/a', url: upstream.url }).addPlugin('key-auth')
     for (const path of [`/r/${cafe}`, `/a/${cafe}`]) {
       expect(await exchange(gateway.port, last(path)), path).match(/^HTTP\/1.1 401/)
       expect((await askOverHttp2(path)).status, path).equal(401)

@@ -1,14 +1,14 @@
 import { expect } from 'chai'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
-import { Router } from '../../../../src/kong08/routing/router.ts'
 import { tableOf } from '../../../../src/model/stored.ts'
 import { sessionEntity } from '../../../../src/plugins/kit/auth/session-entity.ts'
 import { Logouts } from '../../../../src/plugins/shipped/session/logouts.ts'
-import { ScriptedCatalog } from '../../../../src/testing/scripted-catalog.ts'
+import type { ScriptedCatalog } from '../../../../src/testing/scripted-catalog.ts'
 import { standaloneHost } from '../../../../src/testing/standalone-host.ts'
 import { seededRandom } from '../../../simulation/chance.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { CatalogWriter } from '../../../support/plugins/writer.ts'
+import { scriptedRouting } from '../../../support/proxy/scripted-routing.ts'
 
 describe('the logouts of sessions in cookies', () => {
   const random = seededRandom(1)
@@ -17,7 +17,7 @@ describe('the logouts of sessions in cookies', () => {
   let logouts: Logouts
 
   beforeEach(() => {
-    catalog = new ScriptedCatalog(new Router())
+    catalog = scriptedRouting().catalog
     writer = new CatalogWriter()
     writer.catalog = catalog
     logouts = new Logouts({

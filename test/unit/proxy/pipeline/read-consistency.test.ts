@@ -1,27 +1,34 @@
 import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import { LogThrottle } from '../../../../src/base/logs/log-throttle.ts'
-import type { Logger } from '../../../../src/base/logs/logger.ts'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { Deadline, deadlineBuffer } from '../../../../src/base/threads/deadline.ts'
 import { LookupUnavailable } from '../../../../src/catalog/errors.ts'
-import { ApiRouting } from '../../../../src/kong08/routing/api-routing.ts'
-import { Router } from '../../../../src/kong08/routing/router.ts'
+import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import { clientAddressRule } from '../../../../src/proxy/http/client-address.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import type { Client, IncomingRequest } from '../../../../src/proxy/http/request.ts'
 import { PluginChains } from '../../../../src/proxy/pipeline/plugin-chains.ts'
 import { ReadConsistency } from '../../../../src/proxy/pipeline/read-consistency.ts'
 import { RequestResolver, type Resolution } from '../../../../src/proxy/pipeline/request-resolver.ts'
-import { ScriptedCatalog } from '../../../../src/testing/scripted-catalog.ts'
+import type { ScriptedCatalog } from '../../../../src/testing/scripted-catalog.ts'
 import { standaloneHost } from '../../../../src/testing/standalone-host.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
 import { collect } from '../../../support/proxy/gateway.ts'
+import { routeId } from '../../../support/proxy/routing.ts'
+import { scriptedRouting } from '../../../support/proxy/scripted-routing.ts'
 import { settle } from '../../catalog/world.ts'
 
-const api: Row = { id: 'api', created_at: 1, request_host: 'a.com', upstream_url: 'http://old' }
-const renewed: Row = { ...api, upstream_url: 'http://new' }
+const service: Row = { id: 'service', created_at: 1, protocol: 'http', host: 'old', port: 80, enabled: true }
+const renewed: Row = { ...service, host: 'new' }
 const waitMs = 700
+const looking = definePlugin({
+  name: 'looking',
+  phases: { access: (_request, _config, tools) => lookUpAnyRow(tools) },
+})
+const lookingRow: Row = { id: 'looking', name: 'looking', config: {}, enabled: true }
 
 function requestWithPosition(position: string | undefined, headers: readonly string[] = []): IncomingRequest {
   const own = position === undefined ? [] : ['x-troop-min-position', position]
@@ -40,9 +47,14 @@ function requestWithPosition(position: string | undefined, headers: readonly str
   }
 }
 
-function routingOf(router: Router, logger: Logger, clock: ManualClock): ApiRouting {
-  const host = standaloneHost({ logger, clock, random: systemRandom })
-  return new ApiRouting(router, new PluginChains([], host), 'troop/1')
+/** The catalog is at position 2, and has a route to the service. */
+function configured(): ReturnType<typeof scriptedRouting> {
+  const host = standaloneHost({ logger: silentLogger, clock: new ManualClock(), random: systemRandom })
+  const scripted = scriptedRouting({ chains: new PluginChains([looking], host) })
+  scripted.catalog.put('gateway_services', service)
+  scripted.catalog.put('gateway_routes', { id: routeId('1'), hosts: ['a.com'], service: 'service' })
+  scripted.catalog.rewind(2)
+  return scripted
 }
 
 describe('request with X-Troop-Min-Position', () => {
@@ -50,14 +62,12 @@ describe('request with X-Troop-Min-Position', () => {
   let clock: ManualClock
   let lines: Parameters<typeof collect>[0]
 
-  /** Afterwards the catalog is at position 2, and has the API. */
   function resolverOf({
     trustedIps = [] as string[],
     freshness = undefined as Deadline | undefined,
   } = {}): RequestResolver {
-    const router = new Router()
-    catalog = new ScriptedCatalog(router)
-    catalog.put('apis', api)
+    const scripted = configured()
+    catalog = scripted.catalog
     clock = new ManualClock()
     lines = []
     const logger = collect(lines)
@@ -67,7 +77,7 @@ describe('request with X-Troop-Min-Position', () => {
       bodyBytesMax: undefined,
       clientAddress,
       logger,
-      routing: routingOf(router, logger, clock),
+      routing: scripted.routing,
       readConsistency: new ReadConsistency({
         catalog,
         clientAddress,
@@ -82,7 +92,7 @@ describe('request with X-Troop-Min-Position', () => {
 
   const patient: Client = { abortSignal: new AbortController().signal }
   const status = (resolution: Resolution | Promise<Resolution>) => (resolution as Resolution).response?.status
-  const upstreamOf = ({ request, response }: Resolution) => response?.status ?? request?.api.upstream_url
+  const upstreamOf = ({ request, response }: Resolution) => response?.status ?? request?.service?.host
 
   it('is resolved synchronously if the position is applied', () => {
     const resolver = resolverOf()
@@ -90,7 +100,7 @@ describe('request with X-Troop-Min-Position', () => {
       expect(
         upstreamOf(resolver.resolve(requestWithPosition(position), patient) as Resolution),
         position,
-      ).equal('http://old')
+      ).equal('old')
     }
   })
 
@@ -102,9 +112,7 @@ describe('request with X-Troop-Min-Position', () => {
         return expect.fail()
       },
     }
-    expect(upstreamOf(resolver.resolve(requestWithPosition(undefined), client) as Resolution)).equal(
-      'http://old',
-    )
+    expect(upstreamOf(resolver.resolve(requestWithPosition(undefined), client) as Resolution)).equal('old')
   })
 
   it('waits for the position, and is resolved as of then', async () => {
@@ -112,15 +120,15 @@ describe('request with X-Troop-Min-Position', () => {
     const resolved = resolver.resolve(requestWithPosition('3'), patient)
     await settle()
     expect(catalog.waitedFor).deep.equal([3])
-    catalog.put('apis', renewed)
-    expect(upstreamOf(await resolved)).equal('http://new')
+    catalog.put('gateway_services', renewed)
+    expect(upstreamOf(await resolved)).equal('new')
     expect(catalog.waitedFor).deep.equal([])
   })
 
   it('gets 503 with Retry-After after its maximum wait, never an older state', async () => {
     const resolver = resolverOf()
     const resolved = resolver.resolve(requestWithPosition('4'), patient)
-    catalog.put('apis', renewed)
+    catalog.put('gateway_services', renewed)
     clock.advance(waitMs - 1)
     await settle()
     expect(catalog.waitedFor).deep.equal([4])
@@ -171,21 +179,22 @@ describe('request with X-Troop-Min-Position', () => {
 
   it('is checked again in each attempt, since a restored datastore can lose positions', async () => {
     const resolver = resolverOf()
+    catalog.put('gateway_plugins', lookingRow)
     let held = 0
     catalog.onLookup = async () => {
       if (held++ > 0) return
-      catalog.put('apis', renewed)
+      catalog.put('gateway_services', renewed)
       catalog.rewind(1)
     }
     expect(upstreamOf(await resolver.resolve(requestWithPosition('2'), patient))).equal(503)
     held = 0
-    expect(upstreamOf(await resolver.resolve(requestWithPosition('1'), patient))).equal('http://new')
+    expect(upstreamOf(await resolver.resolve(requestWithPosition('1'), patient))).equal('new')
   })
 
   it('gets 503 if the position is lost in a restore before the response', async () => {
     const resolver = resolverOf()
     const resolved = resolver.resolve(requestWithPosition('3'), patient)
-    catalog.put('apis', renewed)
+    catalog.put('gateway_services', renewed)
     catalog.rewind(2)
     expect(upstreamOf(await resolved)).equal(503)
   })
@@ -242,7 +251,7 @@ describe('request with X-Troop-Min-Position', () => {
       const resolver = resolverOf({ trustedIps: [...trustedIps] })
       for (const position of ['99', 'x']) {
         const resolution = resolver.resolve(requestWithPosition(position, headers), patient) as Resolution
-        expect(upstreamOf(resolution)).equal('http://old')
+        expect(upstreamOf(resolution)).equal('old')
       }
     }
     for (const headers of [[], ['X-Forwarded-For', '10.2.3.4']]) {
@@ -255,15 +264,13 @@ describe('request with X-Troop-Min-Position', () => {
 
 describe('request to a node with a maximum staleness', () => {
   const resolverWith = (freshness: Deadline, clock: ManualClock) => {
-    const router = new Router()
-    const catalog = new ScriptedCatalog(router)
-    catalog.put('apis', api)
+    const { catalog, routing } = configured()
     const clientAddress = clientAddressRule([])
     const common = { catalog, clientAddress, clock, logger: collect([]) }
     const resolver = new RequestResolver({
       ...common,
       bodyBytesMax: undefined,
-      routing: routingOf(router, common.logger, clock),
+      routing,
       readConsistency: new ReadConsistency({
         ...common,
         trustedIps: [],
@@ -298,6 +305,7 @@ describe('request to a node with a maximum staleness', () => {
   it('gets 503 if the node becomes stale during a lookup', async () => {
     const { clock, freshness, catalog, resolver } = made()
     freshness.set({ monotonic: 100, wall: 100 })
+    catalog.put('gateway_plugins', lookingRow)
     const looked = Promise.withResolvers<void>()
     catalog.onLookup = () => looked.promise
     const resolution = resolver.resolve(requestWithPosition(undefined), patient)

@@ -5,9 +5,7 @@ import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { LogThrottle } from '../../../../src/base/logs/log-throttle.ts'
 import { ParseRejected } from '../../../../src/base/parsing/parse-memory.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
-import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
-import { ApiRouting } from '../../../../src/kong08/routing/api-routing.ts'
-import { Router } from '../../../../src/kong08/routing/router.ts'
+import { routePlugins } from '../../../../src/node/host/plugins.ts'
 import { BodyBudgetSpent } from '../../../../src/plugins/api/body-hold.ts'
 import type { NodeRequest } from '../../../../src/plugins/api/internal-request.ts'
 import { definePlugin, type Plugin, Refusal } from '../../../../src/plugins/api/plugin.ts'
@@ -27,18 +25,31 @@ import { PluginChains } from '../../../../src/proxy/pipeline/plugin-chains.ts'
 import { ReadConsistency } from '../../../../src/proxy/pipeline/read-consistency.ts'
 import { RequestResolver, type Resolution } from '../../../../src/proxy/pipeline/request-resolver.ts'
 import { captureLines, type Line } from '../../../../src/testing/captured-lines.ts'
-import { ScriptedCatalog } from '../../../../src/testing/scripted-catalog.ts'
+import type { ScriptedCatalog } from '../../../../src/testing/scripted-catalog.ts'
 import { standaloneHost } from '../../../../src/testing/standalone-host.ts'
+import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
+import { routeId } from '../../../support/proxy/routing.ts'
+import { scriptedRouting } from '../../../support/proxy/scripted-routing.ts'
 
-const api: Row = { id: 'api', created_at: 1, request_host: 'a.com', upstream_url: 'http://up' }
-const bob: Row = { id: 'bob', created_at: 1, username: 'bob', custom_id: null }
-const bobsKey: Row = { id: 'key', created_at: 1, consumer_id: 'bob', key: 'k' }
-const keyAuth = configured('key-auth', { key_names: ['apikey'], hide_credentials: false })
+const [shopId, otherId, bobId, eveId] = [routeId('1'), routeId('2'), routeId('3'), routeId('4')]
+const service: Row = { id: 'service', created_at: 1, protocol: 'http', host: 'up', port: 80, enabled: true }
+const route: Row = { id: shopId, created_at: 1, hosts: ['a.com'], service: 'service' }
+const bob: Row = { id: bobId, created_at: 1, username: 'bob', custom_id: null }
+const bobsKey: Row = { id: 'key', created_at: 1, consumer: bobId, key: 'k' }
+const keyAuth = configured('key-auth', { key_names: ['apikey'], key_in_header: true, key_in_query: true })
 
 function configured(name: string, config: JsonObject = {}, more: JsonObject = {}): Row {
-  const id = `${name}:${more.consumer_id ?? ''}`
-  return { id, created_at: 1, name, api_id: 'api', consumer_id: null, config, enabled: true, ...more }
+  const id = `${name}:${more.consumer ?? ''}`
+  const scope = { route: shopId, service: null, consumer: null }
+  return { id, created_at: 1, name, ...scope, config, enabled: true, ...more }
 }
+
+/** Makes a request wait for the catalog. A route's own rows are all in memory. */
+const looking = definePlugin({
+  name: 'looking',
+  priority: 1,
+  phases: { access: (_request, _config, tools) => lookUpAnyRow(tools) },
+})
 
 function incoming(target = '/', headers: string[] = []): IncomingRequest {
   return {
@@ -74,14 +85,15 @@ describe('RequestResolver', () => {
   })
 
   function resolverOf(...plugins: ShippedPlugin[]) {
-    const router = new Router()
-    catalog = new ScriptedCatalog(router)
-    catalog.put('apis', api)
     lines = []
     const logger = captureLines((line) => lines.push(line))
     const clock = systemClock
     const host = standaloneHost({ logger, clock, random: systemRandom })
-    const chains = new PluginChains([...kong08Plugins, ...plugins], host)
+    const chains = new PluginChains(routePlugins(plugins), host)
+    const scripted = scriptedRouting({ chains })
+    catalog = scripted.catalog
+    catalog.put('gateway_services', service)
+    catalog.put('gateway_routes', route)
     const clientAddress = clientAddressRule([])
     const readConsistency = new ReadConsistency({
       catalog,
@@ -95,7 +107,7 @@ describe('RequestResolver', () => {
     const resolver = new RequestResolver({
       catalog,
       bodyBytesMax,
-      routing: new ApiRouting(router, chains, 'troop/1'),
+      routing: scripted.routing,
       readConsistency,
       clientAddress,
       logger,
@@ -110,9 +122,9 @@ describe('RequestResolver', () => {
 
   function putKeyAuth(): void {
     for (const [entity, row] of [
-      ['plugins', keyAuth],
-      ['consumers', bob],
-      ['keyauth_credentials', bobsKey],
+      ['gateway_plugins', keyAuth],
+      ['gateway_consumers', bob],
+      ['gateway_keyauth_credentials', bobsKey],
     ] as const) {
       catalog.put(entity, row)
     }
@@ -123,7 +135,7 @@ describe('RequestResolver', () => {
   it('resolves a request synchronously if all rows are in memory', () => {
     const resolver = resolverOf(marker('after', 900))
     putKeyAuth()
-    catalog.put('plugins', configured('after'))
+    catalog.put('gateway_plugins', configured('after'))
     const resolution = resolver.resolve(incoming('/', ['apikey', 'k']))
     expect(resolution).not.instanceOf(Promise)
     expect((resolution as Resolution).response).equal(undefined)
@@ -133,7 +145,7 @@ describe('RequestResolver', () => {
   it('runs plugins by priority, equal ones in the order of the list', async () => {
     const plugins = [marker('late', 5), marker('first', 50), marker('tie-b', 10), marker('tie-a', 10)]
     const resolver = resolverOf(...plugins)
-    for (const name of ['tie-a', 'late', 'tie-b', 'first']) catalog.put('plugins', configured(name))
+    for (const name of ['tie-a', 'late', 'tie-b', 'first']) catalog.put('gateway_plugins', configured(name))
     expect(ran(await resolver.resolve(incoming()))).deep.equal(['first', 'tie-b', 'tie-a', 'late'])
   })
 
@@ -151,95 +163,93 @@ describe('RequestResolver', () => {
       putKeyAuth()
     })
 
-    it('replaces the configuration of the API by that of the consumer, for the same plugin only', async () => {
-      for (const name of ['limit', 'shared']) catalog.put('plugins', configured(name, { mark: '-api' }))
-      catalog.put('plugins', configured('limit', { mark: '-bob' }, { consumer_id: 'bob' }))
-      expect(ran(await asBob())).deep.equal(['limit-bob', 'shared-api'])
+    it('replaces the configuration of the route by that of the consumer, for the same plugin only', async () => {
+      for (const name of ['limit', 'shared'])
+        catalog.put('gateway_plugins', configured(name, { mark: '-route' }))
+      catalog.put('gateway_plugins', configured('limit', { mark: '-bob' }, { consumer: bobId }))
+      expect(ran(await asBob())).deep.equal(['limit-bob', 'shared-route'])
     })
 
     const everywhere = (name: string, mark: string, more: JsonObject = {}): Row => ({
-      ...configured(name, { mark }, { api_id: null, ...more }),
+      ...configured(name, { mark }, { route: null, ...more }),
       id: `${name}:${mark}`,
     })
 
-    it('prefers the configuration for consumer and API, then for the consumer, then for the API, then for all', async () => {
+    it('prefers the configuration for consumer and route, then for the consumer, then for the route, then for all', async () => {
       const rows: Row[] = [
-        configured('limit', { mark: '-bob-api' }, { consumer_id: 'bob' }),
-        everywhere('limit', '-bob', { consumer_id: 'bob' }),
-        configured('limit', { mark: '-api' }),
+        configured('limit', { mark: '-bob-route' }, { consumer: bobId }),
+        everywhere('limit', '-bob', { consumer: bobId }),
+        configured('limit', { mark: '-route' }),
         everywhere('limit', '-all'),
       ]
       // In whichever order the list has them.
       for (const order of [rows, rows.toReversed()]) {
-        for (const row of order) catalog.put('plugins', row)
+        for (const row of order) catalog.put('gateway_plugins', row)
         for (const row of rows) {
           expect(ran(await asBob())).deep.equal([`limit${(row.config as JsonObject).mark}`])
-          catalog.put('plugins', { ...row, enabled: false })
+          catalog.put('gateway_plugins', { ...row, enabled: false })
         }
         expect(ran(await asBob())).deep.equal([])
-        catalog.remove('plugins', ({ name }) => name === 'limit')
+        catalog.remove('gateway_plugins', ({ name }) => name === 'limit')
       }
     })
 
-    it('ignores configurations for another API or another consumer', async () => {
-      const other = { ...everywhere('limit', '-other', { consumer_id: 'bob' }), api_id: 'other' }
-      catalog.put('plugins', other)
-      catalog.put('plugins', everywhere('limit', '-eve', { consumer_id: 'eve' }))
+    it('ignores configurations for another route or another consumer', async () => {
+      const other = { ...everywhere('limit', '-other', { consumer: bobId }), route: otherId }
+      catalog.put('gateway_plugins', other)
+      catalog.put('gateway_plugins', everywhere('limit', '-eve', { consumer: eveId }))
       expect(ran(await asBob())).deep.equal([])
     })
 
-    it('looks up plugins twice, however many apply', async () => {
+    it('looks up plugins once, however many apply', async () => {
       const asked: string[] = []
       catalog.onLookup = (key) => void asked.push(key)
-      for (const consumer_id of [null, 'bob']) {
-        catalog.put('plugins', everywhere('limit', `-${consumer_id}`, { consumer_id }))
-      }
+      for (const consumer of [null, bobId])
+        catalog.put('gateway_plugins', everywhere('limit', `-${consumer}`, { consumer }))
       await asBob()
-      expect(asked.filter((key) => key.includes('plugins'))).deep.equal([
-        'plugins:api',
-        'consumer_plugins:bob',
-      ])
+      expect(asked.filter((key) => key.includes('plugins'))).deep.equal([`gateway_plugins_consumer:${bobId}`])
     })
 
-    it('applies a configuration of the consumer without one of the API', async () => {
-      catalog.put('plugins', configured('limit', { mark: '-bob' }, { consumer_id: 'bob' }))
+    it('applies a configuration of the consumer without one of the route', async () => {
+      catalog.put('gateway_plugins', configured('limit', { mark: '-bob' }, { consumer: bobId }))
       expect(ran(await asBob())).deep.equal(['limit-bob'])
     })
 
     it('ignores disabled configurations', async () => {
-      catalog.put('plugins', configured('limit', { mark: '-api' }))
-      catalog.put('plugins', configured('limit', { mark: '-bob' }, { consumer_id: 'bob', enabled: false }))
-      expect(ran(await asBob())).deep.equal(['limit-api'])
-      catalog.put('plugins', configured('limit', {}, { enabled: false }))
+      catalog.put('gateway_plugins', configured('limit', { mark: '-route' }))
+      catalog.put(
+        'gateway_plugins',
+        configured('limit', { mark: '-bob' }, { consumer: bobId, enabled: false }),
+      )
+      expect(ran(await asBob())).deep.equal(['limit-route'])
+      catalog.put('gateway_plugins', configured('limit', {}, { enabled: false }))
       expect(ran(await asBob())).deep.equal([])
     })
 
-    it('applies the configuration of the API again once that of the consumer is deleted', async () => {
-      catalog.put('plugins', configured('limit', { mark: '-api' }))
-      const own = configured('limit', { mark: '-bob' }, { consumer_id: 'bob' })
-      catalog.put('plugins', own)
+    it('applies the configuration of the route again once that of the consumer is deleted', async () => {
+      catalog.put('gateway_plugins', configured('limit', { mark: '-route' }))
+      const own = configured('limit', { mark: '-bob' }, { consumer: bobId })
+      catalog.put('gateway_plugins', own)
       expect(ran(await asBob())).deep.equal(['limit-bob'])
-      catalog.remove('plugins', ({ id }) => id === own.id)
-      expect(ran(await asBob())).deep.equal(['limit-api'])
+      catalog.remove('gateway_plugins', ({ id }) => id === own.id)
+      expect(ran(await asBob())).deep.equal(['limit-route'])
     })
 
-    it('keeps the general configuration for plugins that ran earlier or have none per consumer', async () => {
-      for (const name of ['early', 'shared']) {
-        catalog.put('plugins', configured(name, { mark: '-api' }))
-        catalog.put('plugins', configured(name, { mark: '-bob' }, { consumer_id: 'bob' }))
-      }
-      expect(ran(await asBob())).deep.equal(['early-api', 'shared-api'])
+    it('keeps the general configuration for plugins that ran earlier', async () => {
+      catalog.put('gateway_plugins', configured('early', { mark: '-route' }))
+      catalog.put('gateway_plugins', configured('early', { mark: '-bob' }, { consumer: bobId }))
+      expect(ran(await asBob())).deep.equal(['early-route'])
     })
 
-    it('applies the configuration of the API to an anonymous request', async () => {
-      catalog.remove('plugins', ({ name }) => name === 'key-auth')
-      catalog.put('plugins', configured('limit', { mark: '-1' }))
-      catalog.put('plugins', configured('limit', { mark: '-10' }, { consumer_id: 'bob' }))
+    it('applies the configuration of the route to an anonymous request', async () => {
+      catalog.remove('gateway_plugins', ({ name }) => name === 'key-auth')
+      catalog.put('gateway_plugins', configured('limit', { mark: '-1' }))
+      catalog.put('gateway_plugins', configured('limit', { mark: '-10' }, { consumer: bobId }))
       expect(ran(await asBob())).deep.equal(['limit-1'])
     })
 
     it('applies the configuration of the consumer that the last authentication plugin identified', async () => {
-      const eve: Row = { id: 'eve', created_at: 1, username: 'eve', custom_id: null }
+      const eve: Row = { id: eveId, created_at: 1, username: 'eve', custom_id: null }
       const setEve = definePlugin({
         name: 'set-eve',
         priority: 999,
@@ -254,10 +264,10 @@ describe('RequestResolver', () => {
       putKeyAuth()
       for (const row of [
         configured('set-eve'),
-        configured('limit', { mark: '-bob' }, { consumer_id: 'bob' }),
-        configured('limit', { mark: '-eve' }, { consumer_id: 'eve' }),
+        configured('limit', { mark: '-bob' }, { consumer: bobId }),
+        configured('limit', { mark: '-eve' }, { consumer: eveId }),
       ]) {
-        catalog.put('plugins', row)
+        catalog.put('gateway_plugins', row)
       }
       expect(ran(await asBob())).deep.equal(['limit-eve'])
     })
@@ -266,7 +276,7 @@ describe('RequestResolver', () => {
   it('ends the access phase with a rejection, and keeps all plugins for the later phases', async () => {
     const resolver = resolverOf(marker('after', 900))
     putKeyAuth()
-    catalog.put('plugins', configured('after'))
+    catalog.put('gateway_plugins', configured('after'))
     const resolution = await resolver.resolve(incoming())
     expect(resolution.response?.status).equal(401)
     expect(ran(resolution)).deep.equal([])
@@ -277,8 +287,8 @@ describe('RequestResolver', () => {
     for (const answer of [{ status: 204 }, Promise.resolve({ status: 204 })]) {
       const answering = definePlugin({ name: 'answering', priority: 5, phases: { access: () => answer } })
       const resolver = resolverOf(answering, marker('after', 1))
-      catalog.put('plugins', configured('answering'))
-      catalog.put('plugins', configured('after'))
+      catalog.put('gateway_plugins', configured('answering'))
+      catalog.put('gateway_plugins', configured('after'))
       const resolution = await resolver.resolve(incoming())
       expect(resolution.response).deep.equal({ status: 204 })
       expect(ran(resolution)).deep.equal([])
@@ -287,7 +297,7 @@ describe('RequestResolver', () => {
 
   it('rejects requests that need a missing plugin, and logs that once', async () => {
     const resolver = resolverOf()
-    catalog.put('plugins', configured('not-here'))
+    catalog.put('gateway_plugins', configured('not-here'))
     for (let i = 0; i < 3; i++) expect((await resolver.resolve(incoming())).response?.status).equal(503)
     expect(lines.map(({ sentence }) => sentence)).deep.equal([
       'requests answered 503: this node cannot run a row that concerns them',
@@ -296,15 +306,15 @@ describe('RequestResolver', () => {
 
   it('ignores a missing plugin that is disabled or configured for another consumer', async () => {
     const resolver = resolverOf()
-    catalog.put('plugins', configured('not-here', {}, { enabled: false }))
-    catalog.put('plugins', configured('not-here', {}, { consumer_id: 'eve' }))
+    catalog.put('gateway_plugins', configured('not-here', {}, { enabled: false }))
+    catalog.put('gateway_plugins', configured('not-here', {}, { consumer: eveId }))
     expect((await resolver.resolve(incoming())).response).equal(undefined)
   })
 
   it('rejects a consumer with a missing plugin', async () => {
     const resolver = resolverOf()
     putKeyAuth()
-    catalog.put('plugins', configured('not-here', {}, { consumer_id: 'bob' }))
+    catalog.put('gateway_plugins', configured('not-here', {}, { consumer: bobId }))
     expect((await resolver.resolve(incoming('/?apikey=k'))).response?.status).equal(503)
   })
 
@@ -314,15 +324,16 @@ describe('RequestResolver', () => {
     }
     for (const access of [boom, async () => boom()]) {
       const resolver = resolverOf(definePlugin({ name: 'broken', priority: 5, phases: { access } }))
-      catalog.put('plugins', configured('broken'))
+      catalog.put('gateway_plugins', configured('broken'))
       const { response } = await resolver.resolve(incoming())
-      expect(response).deep.include({ status: 500, body: { message: 'An unexpected error occurred' } })
+      expect(response?.status).equal(500)
+      expect(JSON.parse(String(response?.body))).include({ message: 'An unexpected error occurred' })
       expect(lines[0]?.fields).include({ plugin: 'broken' })
     }
   })
 
   it('responds with 500 to an error outside plugins, in the first attempt and in later ones', async () => {
-    const resolver = resolverOf()
+    const resolver = resolverWith(looking)
     let views = 0
     const { view } = catalog
     catalog.view = (onLookup) => {
@@ -330,7 +341,7 @@ describe('RequestResolver', () => {
       return views % 2 === 1 ? view.call(catalog, onLookup) : (null as never)
     }
     let held = 0
-    catalog.onLookup = async () => catalog.put('apis', { ...api, upstream_url: `http://up-${held++}` })
+    catalog.onLookup = async () => catalog.put('gateway_services', { ...service, host: `up-${held++}` })
     expect((await resolver.resolve(incoming())).response?.status).equal(500)
     catalog.view = () => null as never
     expect((await resolver.resolve(incoming())).response?.status).equal(500)
@@ -346,7 +357,7 @@ describe('RequestResolver', () => {
     expect((await resolver.resolve(incoming('/?apikey=k'))).response?.status).equal(503)
     back()
     catalog.onLookup = (key) => {
-      if (key.startsWith('keyauth_credentials'))
+      if (key.startsWith('gateway_keyauth_credentials'))
         return Promise.reject(Object.assign(new Error(), { code: 'unknown' }))
       return undefined
     }
@@ -355,7 +366,7 @@ describe('RequestResolver', () => {
     expect((await resolver.resolve(incoming('/?apikey=k'))).response).equal(undefined)
   })
 
-  it('responds with 503 while the catalog receives no changes, even without a matching API', async () => {
+  it('responds with 503 while the catalog receives no changes, even without a matching route', async () => {
     const resolver = resolverOf()
     catalog.view = () => {
       throw Object.assign(new Error(), { code: 'unknown' })
@@ -365,32 +376,32 @@ describe('RequestResolver', () => {
   })
 
   describe('when rows change during a request', () => {
-    const deleteApi = () => {
-      catalog.remove('plugins', ({ api_id }) => api_id === 'api')
-      catalog.remove('apis', ({ id }) => id === 'api')
+    const deleteRoute = () => {
+      catalog.remove('gateway_plugins', (row) => row.route === shopId)
+      catalog.remove('gateway_routes', ({ id }) => id === shopId)
     }
 
-    it('responds with 404 if API and key-auth are deleted during the lookup of plugins', async () => {
+    it('responds with 404 if route and key-auth are deleted during the lookup of a key', async () => {
       const resolver = resolverOf()
       putKeyAuth()
       let held = 0
       catalog.onLookup = async () => {
-        if (held++ === 0) deleteApi()
+        if (held++ === 0) deleteRoute()
       }
-      expect((await resolver.resolve(incoming())).response?.status).equal(404)
+      expect((await resolver.resolve(incoming('/?apikey=wrong'))).response?.status).equal(404)
     })
 
-    it('applies the new key-auth if an API is deleted and created again with the same host', async () => {
+    it('applies the new key-auth if a route is deleted and created again with the same host', async () => {
       const resolver = resolverOf()
       putKeyAuth()
       let held = 0
       catalog.onLookup = async () => {
         if (held++ > 0) return
-        deleteApi()
-        catalog.put('apis', { ...api, id: 'again' })
-        catalog.put('plugins', { ...keyAuth, id: 'again', api_id: 'again' })
+        deleteRoute()
+        catalog.put('gateway_routes', { ...route, id: otherId })
+        catalog.put('gateway_plugins', { ...keyAuth, id: 'again', route: otherId })
       }
-      expect((await resolver.resolve(incoming())).response?.status).equal(401)
+      expect((await resolver.resolve(incoming('/?apikey=wrong'))).response?.status).equal(401)
     })
 
     it('rejects a request whose key is deleted after its lookup', async () => {
@@ -398,9 +409,10 @@ describe('RequestResolver', () => {
       putKeyAuth()
       let held = 0
       catalog.onLookup = async (key) => {
-        if (key.startsWith('consumers:') && held++ === 0) catalog.remove('keyauth_credentials', () => true)
+        if (key.startsWith('gateway_consumers_id:') && held++ === 0)
+          catalog.remove('gateway_keyauth_credentials', () => true)
       }
-      expect((await resolver.resolve(incoming('/?apikey=k'))).response?.status).equal(403)
+      expect((await resolver.resolve(incoming('/?apikey=k'))).response?.status).equal(401)
     })
 
     it('drops the rejection of a plugin that is deleted meanwhile', async () => {
@@ -408,56 +420,56 @@ describe('RequestResolver', () => {
       putKeyAuth()
       let held = 0
       catalog.onLookup = async (key) => {
-        if (key === 'keyauth_credentials:new' && held++ === 0)
-          catalog.put('keyauth_credentials', { ...bobsKey, id: 'other', key: 'new' })
-        if (key === 'consumers:bob' && held++ === 1) catalog.remove('plugins', () => true)
+        if (key === 'gateway_keyauth_credentials_key:new' && held++ === 0)
+          catalog.put('gateway_keyauth_credentials', { ...bobsKey, id: 'other', key: 'new' })
+        if (key === `gateway_consumers_id:${bobId}` && held++ === 1)
+          catalog.remove('gateway_plugins', () => true)
       }
       const resolution = await resolver.resolve(incoming('/?apikey=new'))
       expect(resolution.response).equal(undefined)
       expect(resolution.request?.consumer).equal(null)
     })
 
-    it('forwards by the current row if the API changes during a lookup', async () => {
-      const resolver = resolverOf()
+    it('forwards by the current row if the route changes during a lookup', async () => {
+      const resolver = resolverWith(looking)
       let held = 0
       catalog.onLookup = async () => {
-        if (held++ === 0) catalog.put('apis', { ...api, upstream_url: 'http://new' })
+        if (held++ === 0) catalog.put('gateway_services', { ...service, host: 'new' })
       }
       const { request, response } = await resolver.resolve(incoming())
       expect(response).equal(undefined)
-      expect(request?.api.upstream_url).equal('http://new')
+      expect(request?.service?.host).equal('new')
     })
 
     it('starts each attempt without the changes of earlier ones', async () => {
-      const resolver = resolverOf(marker('mark', 10))
-      catalog.put('plugins', configured('mark', { mark: 1 }))
+      const resolver = resolverWith(marker('mark', 10), looking)
       let held = 0
       catalog.onLookup = async () => {
-        if (held++ === 0) catalog.put('apis', { ...api, preserve_host: true })
+        if (held++ === 0) catalog.put('gateway_routes', { ...route, preserve_host: true })
       }
-      expect(ran(await resolver.resolve(incoming()))).deep.equal(['mark1'])
+      expect(ran(await resolver.resolve(incoming()))).deep.equal(['mark'])
     })
 
-    it('continues when another API or another key changes', async () => {
+    it('continues when another route or another key changes', async () => {
       const resolver = resolverOf()
       putKeyAuth()
       let held = 0
       catalog.onLookup = async () => {
         held++
-        catalog.put('apis', { ...api, id: 'other', request_host: `host-${held}.com` })
-        catalog.put('keyauth_credentials', { ...bobsKey, id: 'other', key: `key-${held}` })
+        catalog.put('gateway_routes', { ...route, id: otherId, hosts: [`host-${held}.com`] })
+        catalog.put('gateway_keyauth_credentials', { ...bobsKey, id: 'other', key: `key-${held}` })
       }
       expect((await resolver.resolve(incoming('/?apikey=k'))).response).equal(undefined)
-      // Plugins of the API, the key, the consumer, plugins of the consumer.
-      expect(held).equal(4)
+      // The key, the consumer, and the consumer's plugins.
+      expect(held).equal(3)
     })
 
     it('responds with 503 and Retry-After after a limited number of attempts', async () => {
-      const resolver = resolverOf()
+      const resolver = resolverWith(looking)
       let held = 0
       catalog.onLookup = async () => {
         held++
-        catalog.put('apis', { ...api, upstream_url: `http://up-${held}` })
+        catalog.put('gateway_services', { ...service, host: `up-${held}` })
       }
       const { response } = await resolver.resolve(incoming())
       expect(response?.status).equal(503)
@@ -466,19 +478,16 @@ describe('RequestResolver', () => {
     })
   })
 
-  it('serves robots.txt itself, and responds with 400 to a target without a path', async () => {
+  it('responds with 400 to a target without a path', async () => {
     const resolver = resolverOf()
-    expect((await resolver.resolve(incoming('/robots.txt?x'))).response).include({
-      status: 200,
-      body: 'User-agent: *\nDisallow: /\n',
-    })
     expect((await resolver.resolve(incoming('*'))).response?.status).equal(400)
   })
 
   it('prefers the host of a target in absolute form to Host', async () => {
     const resolver = resolverOf()
     const named = await resolver.resolve(incoming('http://nobody.com/', []))
-    expect(named.response?.body).deep.include({ request_path: '/', request_host: ['nobody.com'] })
+    expect(named.response?.status).equal(404)
+    expect((await resolver.resolve(incoming('http://a.com/'))).response).equal(undefined)
   })
 
   it('accepts a Refusal that a plugin throws, or rejects its promise with', async () => {
@@ -489,18 +498,16 @@ describe('RequestResolver', () => {
       () => Promise.reject(new Refusal(418, 'tea')),
     ]) {
       const resolver = resolverOf(definePlugin({ name: 'teapot', priority: 5, phases: { access } }))
-      catalog.put('plugins', configured('teapot'))
-      expect((await resolver.resolve(incoming())).response).deep.include({
-        status: 418,
-        body: { message: 'tea' },
-      })
+      catalog.put('gateway_plugins', configured('teapot'))
+      const { response } = await resolver.resolve(incoming())
+      expect([response?.status, JSON.parse(String(response?.body)).message]).deep.equal([418, 'tea'])
     }
   })
 
   /** Configures all of the plugins. */
   function resolverWith(...plugins: ShippedPlugin[]) {
     const resolver = resolverOf(...plugins)
-    for (const { name } of plugins) catalog.put('plugins', configured(name))
+    for (const { name } of plugins) catalog.put('gateway_plugins', configured(name))
     return resolver
   }
 
@@ -510,15 +517,15 @@ describe('RequestResolver', () => {
   }
 
   const failures: [error: Error, status: number, level: string, sentence: string, fields: string[]][] = [
-    [new RowUnusable('vault', { id: 'v' }, 'sealed'), 503, 'error', 'cannot run a row', ['api', 'error']],
+    [new RowUnusable('vault', { id: 'v' }, 'sealed'), 503, 'error', 'cannot run a row', ['route', 'error']],
     [new NotFresh(), 503, 'warn', 'may be missing changes', []],
-    [new PositionNotReached(9), 503, 'warn', 'minimum position', ['api', 'error']],
-    [new BodyBudgetSpent(), 503, 'warn', 'budget for bodies', ['api', 'error']],
-    [new ParseRejected(1, true), 503, 'warn', 'no memory to parse', ['api', 'error', 'plugin']],
-    [new PathAmbiguous('/a', 'API'), 400, 'warn', 'path is ambiguous', ['api', 'error']],
-    [new TroopError('unknown', 'away'), 503, 'warn', 'datastore is unreachable', ['api', 'error']],
-    [new TroopError('write-failed', 'away'), 503, 'warn', 'cannot write', ['api', 'error', 'plugin']],
-    [new Error('bug'), 500, 'error', 'a plugin failed', ['api', 'error', 'plugin']],
+    [new PositionNotReached(9), 503, 'warn', 'minimum position', ['route', 'error']],
+    [new BodyBudgetSpent(), 503, 'warn', 'budget for bodies', ['route', 'error']],
+    [new ParseRejected(1, true), 503, 'warn', 'no memory to parse', ['route', 'error', 'plugin']],
+    [new PathAmbiguous('/a', 'match'), 400, 'warn', 'path is ambiguous', ['route', 'error']],
+    [new TroopError('unknown', 'away'), 503, 'warn', 'datastore is unreachable', ['route', 'error']],
+    [new TroopError('write-failed', 'away'), 503, 'warn', 'cannot write', ['route', 'error', 'plugin']],
+    [new Error('bug'), 500, 'error', 'a plugin failed', ['route', 'error', 'plugin']],
   ]
   for (const [error, status, level, sentence, fields] of failures)
     it(`responds with ${status} and logs "${sentence}" once, as ${level}`, async () => {
@@ -591,7 +598,7 @@ describe('RequestResolver', () => {
         [fail, 500, 0],
       ] as const) {
         let calls = 0
-        const session = acting('session', 2, (request) => {
+        const session = acting('owner', 2, (request) => {
           request.afterAccess = () => void calls++
         })
         const { response, plugin } = await resolverWith(session, acting('late', 1, act)).resolve(incoming())
@@ -631,8 +638,8 @@ describe('RequestResolver', () => {
         acting('forget', 2, (request) => void Object.assign(request, { consumer: null })),
         marker('guard', 1),
       )
-      for (const name of ['identify', 'forget']) catalog.put('plugins', configured(name))
-      catalog.put('plugins', configured('guard', {}, { consumer_id: 'bob' }))
+      for (const name of ['identify', 'forget']) catalog.put('gateway_plugins', configured(name))
+      catalog.put('gateway_plugins', configured('guard', {}, { consumer: bobId }))
       expect(ran(await resolver.resolve(incoming()))).deep.equal(expected)
     }
   })
@@ -647,7 +654,7 @@ describe('RequestResolver', () => {
       marker('last', 1),
     )
     for (const name of ['first', 'model', 'own'])
-      catalog.put('plugins', configured(name, { mark: '+' }, { consumer_id: 'bob' }))
+      catalog.put('gateway_plugins', configured(name, { mark: '+' }, { consumer: bobId }))
     expect(ran(await resolver.resolve(incoming()))).deep.equal([
       'first',
       'general',

@@ -1,17 +1,16 @@
 import { expect } from 'chai'
 import type { LogFields } from '../../../../src/base/logs/logger.ts'
-import { parseUpstreamUrl } from '../../../../src/kong08/entities/upstream-url.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../../../../src/proxy/http/errors.ts'
-import type { UpstreamUrl } from '../../../../src/proxy/http/upstream.ts'
 import { UpstreamFailureLog } from '../../../../src/proxy/pipeline/upstream-failure-log.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { collect } from '../../../support/proxy/gateway.ts'
+import { upstreamAt } from '../../../support/proxy/outbound.ts'
 
 describe('UpstreamFailureLog', () => {
   let clock: ManualClock
   let troubles: UpstreamFailureLog
   let lines: { sentence: string; fields: LogFields }[]
-  const one = parseUpstreamUrl('http://one:81/x') as UpstreamUrl
+  const one = upstreamAt('http://one:81/x')
 
   beforeEach(() => {
     clock = new ManualClock()
@@ -65,9 +64,9 @@ describe('UpstreamFailureLog', () => {
 
   it('distinguishes upstreams by scheme, host and port', () => {
     fail('refused')
-    fail('refused', parseUpstreamUrl('https://one:81') as UpstreamUrl)
-    fail('refused', parseUpstreamUrl('http://[::1]/') as UpstreamUrl)
-    fail('refused', parseUpstreamUrl('http://one:81/another-path') as UpstreamUrl)
+    fail('refused', upstreamAt('https://one:81'))
+    fail('refused', upstreamAt('http://[::1]/'))
+    fail('refused', upstreamAt('http://one:81/another-path'))
     expect(lines.map(({ fields }) => fields.upstream)).to.deep.equal([
       'http://one:81',
       'https://one:81',

@@ -3,7 +3,6 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../../src/base/json.ts'
 import { systemRandom } from '../../../../../src/base/random.ts'
-import { Router } from '../../../../../src/kong08/routing/router.ts'
 import { Refusal } from '../../../../../src/plugins/api/plugin.ts'
 import { skipsAsPreflight } from '../../../../../src/plugins/api/preflight.ts'
 import {
@@ -30,8 +29,8 @@ import {
 import { headerValue, identifyOwner } from '../../../../../src/plugins/kit/auth/identity.ts'
 import { KeyedDigest } from '../../../../../src/plugins/kit/auth/keyed-digest.ts'
 import { withSharedSecret } from '../../../../../src/plugins/kit/auth/shared-secret.ts'
-import { ScriptedCatalog } from '../../../../../src/testing/scripted-catalog.ts'
 import { requestWith } from '../../../../support/plugins/socketless-plugin.ts'
+import { scriptedRouting } from '../../../../support/proxy/scripted-routing.ts'
 
 describe('credentials in a request', () => {
   it('are found after Basic, even next to a repeated header name or a bearer token', () => {
@@ -166,7 +165,7 @@ describe('the identity of a caller', () => {
   const id = '00000000-0000-4000-8000-000000000001'
 
   it('is that of the consumer with an id, before one that has it as a username', () => {
-    const catalog = new ScriptedCatalog(new Router())
+    const { catalog } = scriptedRouting()
     catalog.put('gateway_consumers', { id: 'other', username: id })
     expect(findConsumer(catalog.view(), id)).include({ id: 'other' })
     catalog.put('gateway_consumers', { id, username: 'ann' })
@@ -174,7 +173,7 @@ describe('the identity of a caller', () => {
   })
 
   it("is not taken from a custom plugin's credential that has expired", () => {
-    const catalog = new ScriptedCatalog(new Router())
+    const { catalog } = scriptedRouting()
     catalog.put('gateway_consumers', { id, username: 'ann' })
     const identify = (expires_at: number) => () =>
       identifyOwner(
@@ -188,7 +187,7 @@ describe('the identity of a caller', () => {
   })
 
   it("is that of a credential's owner, among the consumers of the same kind (Kong 3 or Kong 0.8)", () => {
-    const catalog = new ScriptedCatalog(new Router())
+    const { catalog } = scriptedRouting()
     catalog.put('gateway_consumers', { id, username: 'of routes', custom_id: '7' })
     catalog.put('consumers', { id, username: 'of APIs' })
     const headersFor = (credential: JsonObject) => {
