@@ -1,17 +1,14 @@
 // tcp-log against receivers that are healthy, slow, unreachable, hanging or misbehaving, on real sockets.
+
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { expect } from 'chai'
-import { isObject, type JsonObject, type Row } from '../../../src/base/json.ts'
-import { systemRandom } from '../../../src/base/random.ts'
-import { tcpLog } from '../../../src/kong08/plugins/tcp-log.ts'
-import { validate } from '../../../src/model/tables/validate.ts'
-import { Upstream } from '../../../src/testing/upstream.ts'
-import { freePort } from '../../support/network/free-port.ts'
-import { TestGateway } from '../../support/proxy/gateway.ts'
-import { ask } from '../../support/proxy/raw-http.ts'
-import { eventually, nextEvent, until } from '../../support/wait.ts'
-
-const times = { timeout: 10_000, keepalive: 60_000 }
+import { isObject, type JsonObject } from '../../../../src/base/json.ts'
+import { Upstream } from '../../../../src/testing/upstream.ts'
+import { freePort } from '../../../support/network/free-port.ts'
+import { TestGateway } from '../../../support/proxy/gateway.ts'
+import { route, type Subject } from '../../../support/proxy/models.ts'
+import { ask } from '../../../support/proxy/raw-http.ts'
+import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 /** Records the received data, by connection. */
 class Receiver {
@@ -35,7 +32,7 @@ class Receiver {
 
   /** All complete lines. */
   get records(): JsonObject[] {
-    return this.texts.flatMap((text) => text.split('\r\n').slice(0, -1)).map((line) => JSON.parse(line))
+    return this.texts.flatMap((text) => text.split('\n').slice(0, -1)).map((line) => JSON.parse(line))
   }
 
   async stop(): Promise<void> {
@@ -64,13 +61,13 @@ describe('tcp-log', () => {
   let upstream: Upstream
   let receiver: Receiver
   let gateway: TestGateway
-  let api: Row
+  let subject: Subject
 
   beforeEach(async () => {
     upstream = await new Upstream().start()
     receiver = await new Receiver().start(await freePort())
     gateway = await new TestGateway().start()
-    api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
+    subject = route.forward(gateway, { host: 'test', url: upstream.url })
   })
 
   afterEach(async () => {
@@ -79,30 +76,33 @@ describe('tcp-log', () => {
     await upstream.stop()
   })
 
-  const add = (config: JsonObject = {}, to = api) =>
-    gateway.addPlugin(to, 'tcp-log', { host: '127.0.0.1', port: receiver.port, ...times, ...config })
+  const add = async (config: JsonObject = {}, to = subject) =>
+    to.addPlugin(
+      'tcp-log',
+      await route.complete('tcp-log', { host: '127.0.0.1', port: receiver.port, ...config }),
+    )
   const call = (path = '/', ...headers: string[]) =>
     ask(gateway.port, path, { headers: ['Host', 'test', ...headers] })
   const paths = () => receiver.records.map(({ request }) => (isObject(request) ? request.uri : undefined))
   const dropped = () => gateway.lines.flatMap(({ fields }) => (fields.dropped as number | undefined) ?? [])
 
   it('sends each record as a line of JSON, also of rejected requests', async () => {
-    add()
+    await add()
     await call('/get?x=1')
-    gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+    subject.addPlugin('key-auth', await route.complete('key-auth', {}))
     await call('/refused')
     await eventually(() => expect(receiver.records.length).equal(2))
     expect(receiver.texts).have.length(1)
-    expect(receiver.texts[0]).match(/^\{[^\r\n]*\}\r\n\{[^\r\n]*\}\r\n$/)
+    expect(receiver.texts[0]).match(/^\{[^\r\n]*\}\n\{[^\r\n]*\}\n$/)
     expect(receiver.records[0]).deep.include({ client_ip: '127.0.0.1' })
     expect(receiver.records[1]?.response).deep.include({ status: 401 })
     expect(paths()).deep.equal(['/get?x=1', '/refused'])
   })
 
-  it('shares one connection per receiver between all APIs and requests @slow', async () => {
-    const other = gateway.addApi({ request_host: 'other', upstream_url: upstream.url })
-    add()
-    add({}, other)
+  it('shares one connection per receiver between all routes and requests @slow', async () => {
+    const other = route.forward(gateway, { host: 'other', url: upstream.url })
+    await add()
+    await add({}, other)
     const calls = Array.from({ length: 100 }, (_, i) =>
       ask(gateway.port, `/${i}`, { headers: ['Host', i % 2 ? 'test' : 'other'] }),
     )
@@ -113,7 +113,7 @@ describe('tcp-log', () => {
   })
 
   it('reconnects without losing records after the receiver has closed the connection', async () => {
-    add()
+    await add()
     for (let i = 0; i < 5; i++) {
       await call(`/${i}`)
       await eventually(() => expect(receiver.records.length).equal(i + 1))
@@ -126,7 +126,7 @@ describe('tcp-log', () => {
   })
 
   it('continues with the next record after a connection reset', async () => {
-    add()
+    await add()
     receiver.onConnection = (socket) => socket.once('data', () => socket.resetAndDestroy())
     for (let i = 0; i < 3; i++) {
       await call(`/lost-${i}`)
@@ -138,7 +138,7 @@ describe('tcp-log', () => {
   })
 
   it('closes a connection that is idle for the keepalive time', async () => {
-    add({ keepalive: 50 })
+    await add({ keepalive: 50 })
     for (const times of [1, 2]) {
       await call()
       await eventually(() => expect(receiver.ended).equal(times))
@@ -148,7 +148,7 @@ describe('tcp-log', () => {
 
   it('keeps records for an unreachable receiver, and sends them in order later', async () => {
     const { port } = receiver
-    add()
+    await add()
     await receiver.stop()
     for (let i = 0; i < 5; i++) await call(`/${i}`)
     await until(() => gateway.lines.length > 0)
@@ -161,7 +161,7 @@ describe('tcp-log', () => {
   })
 
   it('delays no request for a receiver that does not read, and drops its records @slow', async () => {
-    add({ timeout: 100 })
+    await add({ timeout: 100 })
     receiver.onConnection = (socket) => socket.pause()
     // More than the socket buffers hold, so some records have to wait in the gateway.
     const padding = ['X-Padding', 'x'.repeat(10_000)]
@@ -177,43 +177,18 @@ describe('tcp-log', () => {
   })
 
   it('ignores data from the receiver', async () => {
-    add()
+    await add()
     receiver.onConnection = (socket) => socket.write('x'.repeat(1_000_000))
     for (let i = 0; i < 3; i++) await call(`/${i}`)
     await eventually(() => expect(receiver.records.length).equal(3))
   })
 
   it('sends the remaining records before it stops @slow', async () => {
-    add()
+    await add()
     await Promise.all(Array.from({ length: 40 }, (_, i) => call(`/${i}`)))
     await gateway.stop()
     await eventually(() => expect(receiver.ended).equal(1))
     expect(receiver.records.length).equal(40)
     await gateway.start()
-  })
-
-  describe('tcp-log configuration', () => {
-    const config = (input: JsonObject) =>
-      validate({ fields: tcpLog.config }, input, { mode: 'create' }, systemRandom)
-    const faults = (input: JsonObject) => {
-      try {
-        config(input)
-        return {}
-      } catch (error) {
-        return (error as { errors: JsonObject }).errors
-      }
-    }
-
-    it('needs host and port, and has defaults for other fields', () => {
-      expect(config({ host: 'a', port: '514' })).deep.equal({ host: 'a', port: 514, ...times })
-      expect(faults({})).deep.equal({ host: 'host is required', port: 'port is required' })
-    })
-
-    it('rejects port numbers out of range', () => {
-      for (const port of [0, -1, 65_536, 1.5])
-        expect(faults({ host: 'a', port })).deep.equal({
-          port: `port must be a whole number from 1 to 65535, got ${port}`,
-        })
-    })
   })
 })

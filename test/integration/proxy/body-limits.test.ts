@@ -1,5 +1,6 @@
 // request-size-limiting on real sockets: what the client sees, and what the upstream must never mistake for a
 // complete body.
+
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
@@ -8,16 +9,18 @@ import { definePlugin } from '../../../src/plugins/api/plugin.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { type Seen, Upstream } from '../../../src/testing/upstream.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
+import { route, type Subject } from '../../support/proxy/models.ts'
 import { ask, connect, exchange, type RawResponse } from '../../support/proxy/raw-http.ts'
 import { nextEvent } from '../../support/wait.ts'
 
 const mebibyte = 1024 * 1024
-const message = { message: 'Request size limit exceeded' }
+const message = 'Request size limit exceeded'
+const inMebibytes = (size: number) => ({ allowed_payload_size: size, size_unit: 'megabytes' })
 
-describe('request-size-limiting', () => {
+describe('a limit on the request body', () => {
   let upstream: Upstream
   let gateway: TestGateway
-  let api: Row
+  let subject: Subject
   let plugin: Row
 
   beforeEach(() => start())
@@ -26,9 +29,9 @@ describe('request-size-limiting', () => {
   async function start(options: TestGatewayOptions = {}): Promise<void> {
     upstream = await new Upstream().start()
     gateway = await new TestGateway(options).start()
-    api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
-    plugin = gateway.addPlugin(api, 'request-size-limiting', { allowed_payload_size: 1 })
-    gateway.addPlugin(api, 'recorder')
+    subject = route.forward(gateway, { host: 'test', url: upstream.url, streamsBodies: true })
+    plugin = subject.addPlugin('request-size-limiting', inMebibytes(1))
+    subject.addPlugin('recorder')
   }
 
   async function stop(): Promise<void> {
@@ -36,7 +39,7 @@ describe('request-size-limiting', () => {
     await upstream.stop()
   }
 
-  const configure = (config: JsonObject) => gateway.catalog.put('plugins', { ...plugin, config })
+  const configure = (config: JsonObject) => gateway.catalog.put('gateway_plugins', { ...plugin, config })
   const post = (body: string | Buffer, ...headers: string[]) =>
     ask(gateway.port, '/', { method: 'POST', headers: ['Host', 'test', ...headers], body })
   const seen = ({ body }: RawResponse) => JSON.parse(body) as Seen
@@ -44,7 +47,7 @@ describe('request-size-limiting', () => {
     const counters = new ProxyCounters(gateway.counters)
     return { requests: counters.get('requests'), accepted: counters.get('accepted') }
   }
-  const told = ({ status, body }: RawResponse) => [status, JSON.parse(body)]
+  const told = ({ status, body }: RawResponse) => [status, JSON.parse(body).message]
 
   /**
    * Sends a chunked request on its own connection. `reply` is everything that is received before the
@@ -82,7 +85,7 @@ describe('request-size-limiting', () => {
     return watched
   }
 
-  describe('request-size-limiting within the limit', () => {
+  describe('within the limit', () => {
     it('accepts a small body, with and without Expect and Content-Length, and a request without a body', async () => {
       expect(seen(await post('foo=test')).body).equal('foo=test')
       const expecting = await exchange(
@@ -101,13 +104,13 @@ describe('request-size-limiting', () => {
       expect((await ask(gateway.port, '/')).status).equal(200)
     })
 
-    it('accepts a body of exactly the limit in MiB, also for a fractional limit', async () => {
+    it('accepts a body of exactly the limit, whatever its unit', async () => {
       expect((await post(Buffer.alloc(mebibyte, 'x'))).status).equal(200)
       expect((await post(Buffer.alloc(mebibyte + 1))).status).equal(413)
-      configure({ allowed_payload_size: 0.5 })
+      configure({ allowed_payload_size: 512, size_unit: 'kilobytes' })
       expect((await post(Buffer.alloc(mebibyte / 2, 'x'))).status).equal(200)
       expect((await post(Buffer.alloc(mebibyte / 2 + 1))).status).equal(413)
-      configure({ allowed_payload_size: 0 })
+      configure(inMebibytes(0))
       expect((await post('')).status).equal(200)
       expect((await post('1')).status).equal(413)
     })
@@ -139,20 +142,19 @@ describe('request-size-limiting', () => {
     })
   })
 
-  describe('request-size-limiting with a Content-Length above the limit', () => {
+  describe('with a Content-Length above the limit', () => {
     const big = 'POST / HTTP/1.1\r\nHost: test\r\nContent-Length: 12000000\r\n'
 
-    it('responds with 413, or with 417 and without 100 Continue if the client expects that', async () => {
-      configure({ allowed_payload_size: 10 })
+    it('responds with 413, and without 100 Continue if the client expects that', async () => {
+      configure(inMebibytes(10))
       const plain = await exchange(gateway.port, `${big}\r\n`)
       const expecting = await exchange(gateway.port, `${big}Expect: 100-continue\r\n\r\n`)
-      expect(plain).match(/^HTTP\/1\.1 413 Payload Too Large\r\n/)
-      expect(expecting).match(/^HTTP\/1\.1 417 Expectation Failed\r\n/)
       for (const reply of [plain, expecting]) {
         expect(reply)
+          .match(/^HTTP\/1\.1 413 /)
           .match(/\r\nConnection: close\r\n/)
           .match(/\r\nContent-Type: application\/json; charset=utf-8\r\n/)
-          .match(/\r\n\r\n\{"message":"Request size limit exceeded"\}\n$/)
+          .include(message)
       }
       expect(upstream.connections, 'that the upstream saw').equal(0)
     })
@@ -167,7 +169,7 @@ describe('request-size-limiting', () => {
       socket.write(`${big}\r\n`)
       const written = new Promise<void>((resolve) => socket.write(body, () => resolve()))
       await Promise.race([written, failed.promise])
-      expect(await Promise.race([allOf(socket), failed.promise])).match(/^HTTP\/1\.1 413 .*\}\n$/s)
+      expect(await Promise.race([allOf(socket), failed.promise])).match(/^HTTP\/1\.1 413 .*\}$/s)
     })
 
     it('disconnects a client that continues its upload long after a 413', async () => {
@@ -193,7 +195,7 @@ describe('request-size-limiting', () => {
     })
   })
 
-  describe('request-size-limiting with a chunked body above the limit', () => {
+  describe('with a chunked body above the limit', () => {
     // An upstream that is known to read chunks gets them as they come.
     beforeEach(() => post(''))
 
@@ -205,7 +207,7 @@ describe('request-size-limiting', () => {
       expect(await reply)
         .match(/^HTTP\/1\.1 413 Payload Too Large\r\n/)
         .match(/\r\nConnection: close\r\n/)
-        .include(JSON.stringify(message))
+        .include(message)
       await watched.broken.promise
       expect(watched).include({ ended: false })
       expect(watched.bytes).greaterThan(0).most(mebibyte)
@@ -225,12 +227,12 @@ describe('request-size-limiting', () => {
       }
     })
 
-    it('sends 100 Continue before the size is known, and 417 afterwards', async () => {
+    it('sends 100 Continue before the size is known, and 413 afterwards', async () => {
       watchUpstream()
       const { socket, chunk, reply } = await upload('Expect: 100-continue')
       await nextEvent(socket, 'data')
       for (let i = 0; i < 40; i++) chunk(64 * 1024)
-      expect(await reply).match(/^HTTP\/1\.1 100 Continue\r\n\r\nHTTP\/1\.1 417 .*\}\n$/s)
+      expect(await reply).match(/^HTTP\/1\.1 100 Continue\r\n\r\nHTTP\/1\.1 413 .*\}$/s)
     })
 
     it('aborts a response that has started when the body exceeds the limit', async () => {
@@ -273,11 +275,10 @@ describe('request-size-limiting', () => {
   })
 
   it("applies a consumer's own limit", async () => {
-    gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
-    const bob = gateway.addConsumer('bob')
-    gateway.addKey(bob, 'bobs')
-    gateway.addKey(gateway.addConsumer('eve'), 'eves')
-    gateway.addPlugin(api, 'request-size-limiting', { allowed_payload_size: 2 }, bob)
+    subject.addPlugin('key-auth', await route.complete('key-auth', {}))
+    const { consumer } = route.addKeyHolder(gateway, 'bob', 'bobs')
+    route.addKeyHolder(gateway, 'eve', 'eves')
+    gateway.add('plugins', { ...plugin, id: 'own', consumer: consumer.id as string, config: inMebibytes(2) })
     const body = Buffer.alloc(1.5 * mebibyte, 'x')
     expect((await post(body, 'apikey', 'bobs')).status).equal(200)
     expect(told(await post(body, 'apikey', 'eves'))).deep.equal([413, message])
@@ -297,7 +298,7 @@ describe('request-size-limiting', () => {
       },
     })
     await start({ plugins: [strict] })
-    gateway.addPlugin(api, 'strict')
+    subject.addPlugin('strict')
     watchUpstream()
     const { chunk, reply } = await upload('Connection: close')
     chunk(11)
@@ -310,11 +311,11 @@ describe('request-size-limiting', () => {
       gateway.port,
       `${first}POST / HTTP/1.1\r\nHost: test\r\nContent-Length: 9999999\r\n\r\n`,
     )
-    expect(reply).match(/^HTTP\/1\.1 200 .*"url":"\/first".*HTTP\/1\.1 413 .*\}\n$/s)
+    expect(reply).match(/^HTTP\/1\.1 200 .*"url":"\/first".*HTTP\/1\.1 413 .*\}$/s)
   })
 
   it('does not parse the bytes after a rejected request as another request', async () => {
-    configure({ allowed_payload_size: 0 })
+    configure(inMebibytes(0))
     // Leaves an idle connection to the upstream, so that the next request could go there at once.
     await ask(gateway.port, '/')
     const { requests } = counts()
@@ -323,7 +324,7 @@ describe('request-size-limiting', () => {
       gateway.port,
       `POST / HTTP/1.1\r\nHost: test\r\nContent-Length: 5\r\n\r\nhello${next}${next}`,
     )
-    expect(reply).match(/^HTTP\/1\.1 413 .*\}\n$/s)
+    expect(reply).match(/^HTTP\/1\.1 413 .*\}$/s)
     expect(upstream.requests).equal(1)
     expect(counts().requests - requests, 'that were handled').equal(1)
   })

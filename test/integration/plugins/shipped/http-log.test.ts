@@ -1,27 +1,26 @@
 // http-log against receivers that are healthy, slow, unreachable, hanging or misbehaving, on real sockets.
+
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import https from 'node:https'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { expect } from 'chai'
-import { isObject, type JsonObject, type Row } from '../../../src/base/json.ts'
-import { systemRandom } from '../../../src/base/random.ts'
-import { httpLog } from '../../../src/kong08/plugins/http-log.ts'
-import { validate } from '../../../src/model/tables/validate.ts'
-import { Upstream } from '../../../src/testing/upstream.ts'
-import { certificate, certificateKey } from '../../support/network/certificate.ts'
-import { freePort } from '../../support/network/free-port.ts'
-import { TestGateway } from '../../support/proxy/gateway.ts'
-import { ask } from '../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../support/wait.ts'
+import { isObject, type JsonObject } from '../../../../src/base/json.ts'
+import { Upstream } from '../../../../src/testing/upstream.ts'
+import { certificate, certificateKey } from '../../../support/network/certificate.ts'
+import { freePort } from '../../../support/network/free-port.ts'
+import { TestGateway } from '../../../support/proxy/gateway.ts'
+import { route, type Subject } from '../../../support/proxy/models.ts'
+import { ask } from '../../../support/proxy/raw-http.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
-const byDefault = { method: 'POST', timeout: 10_000, keepalive: 60_000 }
+const withoutRetries = { queue: { max_retry_time: 0 } }
 
 describe('http-log', () => {
   let upstream: Upstream
   let receiver: Upstream
   let gateway: TestGateway
-  let api: Row
+  let subject: Subject
   /** The records that the receiver got, and the requests that carried them. */
   let records: JsonObject[]
   let heads: { method: string; url: string; headers: string[] }[]
@@ -30,7 +29,7 @@ describe('http-log', () => {
     upstream = await new Upstream().start()
     receiver = await new Upstream(await freePort()).start()
     gateway = await new TestGateway({ trust: { authorities: certificate } }).start()
-    api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
+    subject = route.forward(gateway, { host: 'test', url: upstream.url })
     records = []
     heads = []
     takeRecords()
@@ -55,20 +54,21 @@ describe('http-log', () => {
     }
   }
 
-  const add = (config: JsonObject) => gateway.addPlugin(api, 'http-log', { ...byDefault, ...config })
+  const add = async (config: JsonObject = {}, to = subject) =>
+    to.addPlugin('http-log', await route.complete('http-log', config))
   const call = (path = '/') => ask(gateway.port, path)
   const pathsOf = (all: readonly JsonObject[]) =>
     all.map(({ request }) => (isObject(request) ? request.uri : undefined))
   const dropped = () => gateway.lines.flatMap(({ fields }) => (fields.dropped as number | undefined) ?? [])
 
-  it('sends each record in the format of 0.8, also of rejected requests', async () => {
-    add({ http_endpoint: `${receiver.url}/logs/in?token=t0k#left-out` })
+  it('sends each record as JSON, also of rejected requests', async () => {
+    await add({ http_endpoint: `${receiver.url}/logs/in?token=t0k#left-out` })
     await call('/get?x=1')
-    gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+    subject.addPlugin('key-auth', await route.complete('key-auth', {}))
     await call('/refused')
     await eventually(() => expect(records.length).equal(2))
     expect(records[0]).deep.include({ client_ip: '127.0.0.1' })
-    expect(records[0]).have.keys('request', 'response', 'latencies', 'api', 'client_ip', 'started_at')
+    expect(records[0]).include.keys('request', 'response', 'latencies', 'route', 'client_ip', 'started_at')
     expect(pathsOf(records)).deep.equal(['/get?x=1', '/refused'])
     expect(records[1]?.response).deep.include({ status: 401 })
     const length = String(Buffer.byteLength(JSON.stringify(records[0])))
@@ -77,7 +77,7 @@ describe('http-log', () => {
       url: '/logs/in?token=t0k',
       headers: [
         'Host',
-        '127.0.0.1',
+        `127.0.0.1:${receiver.port}`,
         'Content-Type',
         'application/json',
         'Content-Length',
@@ -105,7 +105,7 @@ describe('http-log', () => {
     })
     server.listen(0, '127.0.0.1')
     await once(server, 'listening')
-    add({ http_endpoint: `https://localhost:${(server.address() as AddressInfo).port}` })
+    await add({ http_endpoint: `https://localhost:${(server.address() as AddressInfo).port}` })
     await call()
     expect(await taken.promise).deep.include({ client_ip: '127.0.0.1' })
     expect(names).deep.equal(['localhost'])
@@ -114,7 +114,7 @@ describe('http-log', () => {
   })
 
   it('sends username and password of the endpoint', async () => {
-    add({ http_endpoint: receiver.url.replace('//', '//me:p%40ss%3A@') })
+    await add({ http_endpoint: receiver.url.replace('//', '//me:p%40ss%3A@') })
     await call()
     await eventually(() => expect(heads.length).equal(1))
     expect(heads[0]?.headers).include.members(['Authorization', `Basic ${btoa('me:p@ss:')}`])
@@ -122,7 +122,7 @@ describe('http-log', () => {
 
   it('logs records that the receiver rejects, and sends the next ones without delay', async () => {
     takeRecords((response) => void response.writeHead(records.length < 3 ? 503 : 204).end())
-    add({ http_endpoint: receiver.url })
+    await add({ http_endpoint: receiver.url, ...withoutRetries })
     for (let i = 0; i < 3; i++) {
       await call(`/${i}`)
       await eventually(() => expect(records.length).equal(i + 1))
@@ -137,19 +137,19 @@ describe('http-log', () => {
 
   it('sends records by PUT and PATCH, too', async () => {
     for (const method of ['PUT', 'PATCH']) {
-      const row = add({ http_endpoint: receiver.url, method })
+      const row = await add({ http_endpoint: receiver.url, method })
       await call()
       await eventually(() => expect(heads.at(-1)?.method).equal(method))
       expect(heads.at(-1)?.url).equal('/')
-      gateway.catalog.remove('plugins', ({ id }) => id === row.id)
+      gateway.catalog.remove('gateway_plugins', ({ id }) => id === row.id)
     }
     expect(dropped()).deep.equal([])
   })
 
-  it('reuses connections, and shares them between APIs with the same endpoint', async () => {
-    const other = gateway.addApi({ request_host: 'other', upstream_url: upstream.url })
-    add({ http_endpoint: receiver.url })
-    gateway.addPlugin(other, 'http-log', { ...byDefault, http_endpoint: receiver.url })
+  it('reuses connections, and shares them between routes with the same endpoint', async () => {
+    const other = route.forward(gateway, { host: 'other', url: upstream.url })
+    await add({ http_endpoint: receiver.url })
+    await add({ http_endpoint: receiver.url }, other)
     for (let i = 0; i < 10; i++) {
       await ask(gateway.port, '/', { headers: ['Host', i % 2 ? 'test' : 'other'] })
       await eventually(() => expect(records.length).equal(i + 1))
@@ -161,7 +161,7 @@ describe('http-log', () => {
     const held: (() => void)[] = []
     let holds = true
     takeRecords((response) => void (holds ? held.push(() => response.end()) : response.end()))
-    add({ http_endpoint: receiver.url })
+    await add({ http_endpoint: receiver.url })
     for (let i = 0; i < 50; i++) expect((await call(`/${i}`)).status).equal(200)
     expect(records.length, 'under way before the first was answered').equal(1)
     holds = false
@@ -175,7 +175,7 @@ describe('http-log', () => {
   it('drops the records sent to a hanging receiver, logs that, and sends the next ones when it responds', async () => {
     let hangs = true
     takeRecords((response) => void (hangs || response.end()))
-    add({ http_endpoint: receiver.url, timeout: 50 })
+    await add({ http_endpoint: receiver.url, timeout: 50, ...withoutRetries })
     await call('/lost')
     await call('/kept')
     await until(() => gateway.lines.length > 0)
@@ -195,7 +195,7 @@ describe('http-log', () => {
   it('keeps records for an unreachable receiver, and sends them in order later', async () => {
     const { port } = receiver
     await receiver.stop()
-    add({ http_endpoint: `http://127.0.0.1:${port}` })
+    await add({ http_endpoint: `http://127.0.0.1:${port}` })
     for (let i = 0; i < 5; i++) await call(`/${i}`)
     await until(() => gateway.lines.length > 0)
     expect(gateway.lines[0]?.sentence).match(/records queued/)
@@ -209,7 +209,7 @@ describe('http-log', () => {
 
   it('counts a record as sent if the response never ends, and closes the connection', async () => {
     takeRecords((response) => void response.writeHead(200).write('…'))
-    add({ http_endpoint: receiver.url, timeout: 50 })
+    await add({ http_endpoint: receiver.url, timeout: 50 })
     for (let i = 0; i < 3; i++) {
       await call(`/${i}`)
       await eventually(() => expect(records.length).equal(i + 1))
@@ -242,7 +242,10 @@ describe('http-log', () => {
         })
       }).listen(await freePort(), '127.0.0.1')
       await once(server, 'listening')
-      add({ http_endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}` })
+      await add({
+        http_endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+        ...withoutRetries,
+      })
     })
     afterEach(() => void server.close())
 
@@ -284,38 +287,11 @@ describe('http-log', () => {
   })
 
   it('sends the remaining records before it stops @slow', async () => {
-    add({ http_endpoint: receiver.url })
+    await add({ http_endpoint: receiver.url })
     await Promise.all(Array.from({ length: 40 }, (_, i) => call(`/${i}`)))
     await gateway.stop()
     expect(records.length).equal(40)
     await gateway.start()
-  })
-
-  describe('http-log configuration', () => {
-    const shape = { fields: httpLog.config }
-    const config = (input: JsonObject) => validate(shape, input, { mode: 'create' }, systemRandom)
-    const faults = (input: JsonObject) => {
-      try {
-        config(input)
-        return {}
-      } catch (error) {
-        return (error as { errors: JsonObject }).errors
-      }
-    }
-
-    it('needs an endpoint, and has defaults for other fields', () => {
-      expect(config({ http_endpoint: 'http://a' })).deep.equal({ http_endpoint: 'http://a', ...byDefault })
-      expect(faults({})).deep.equal({ http_endpoint: 'http_endpoint is required' })
-    })
-
-    it("rejects an endpoint that it can't send to", () => {
-      expect(faults({ http_endpoint: 'a' })).deep.equal({ http_endpoint: 'http_endpoint is not a url' })
-      const protocols = { http_endpoint: 'Supported protocols are HTTP and HTTPS' }
-      expect(faults({ http_endpoint: 'ftp://a' })).deep.equal(protocols)
-      expect(faults({ http_endpoint: 'http://a', method: 'GET' })).deep.equal({
-        method: '"GET" is not allowed. Allowed values are: "POST", "PUT", "PATCH"',
-      })
-    })
   })
 })
 

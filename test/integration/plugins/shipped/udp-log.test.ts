@@ -1,26 +1,25 @@
 // udp-log against receivers that are reachable, unreachable or too small, on real sockets.
+
 import { expect } from 'chai'
-import { isObject, type JsonObject, type Row } from '../../../src/base/json.ts'
-import { systemRandom } from '../../../src/base/random.ts'
-import { udpLog } from '../../../src/kong08/plugins/udp-log.ts'
-import { validate } from '../../../src/model/tables/validate.ts'
-import { Upstream } from '../../../src/testing/upstream.ts'
-import { UdpSink } from '../../support/network/udp-sink.ts'
-import { TestGateway } from '../../support/proxy/gateway.ts'
-import { ask } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { isObject, type JsonObject } from '../../../../src/base/json.ts'
+import { Upstream } from '../../../../src/testing/upstream.ts'
+import { UdpSink } from '../../../support/network/udp-sink.ts'
+import { TestGateway } from '../../../support/proxy/gateway.ts'
+import { route, type Subject } from '../../../support/proxy/models.ts'
+import { ask } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('udp-log', () => {
   let upstream: Upstream
   let receiver: UdpSink
   let gateway: TestGateway
-  let api: Row
+  let subject: Subject
 
   beforeEach(async () => {
     upstream = await new Upstream().start()
     receiver = await new UdpSink().start()
     gateway = await new TestGateway().start()
-    api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
+    subject = route.forward(gateway, { host: 'test', url: upstream.url })
   })
 
   afterEach(async () => {
@@ -29,17 +28,20 @@ describe('udp-log', () => {
     await upstream.stop()
   })
 
-  const add = (config: JsonObject = {}, to = api) =>
-    gateway.addPlugin(to, 'udp-log', { host: '127.0.0.1', port: receiver.port, timeout: 10_000, ...config })
+  const add = async (config: JsonObject = {}, to = subject) =>
+    to.addPlugin(
+      'udp-log',
+      await route.complete('udp-log', { host: '127.0.0.1', port: receiver.port, ...config }),
+    )
   const call = (path = '/') => ask(gateway.port, path)
   const pathsOf = (texts: readonly string[]) =>
     texts.map((text) => JSON.parse(text).request).map((of) => (isObject(of) ? of.uri : undefined))
   const dropped = () => gateway.lines.flatMap(({ fields }) => (fields.dropped as number | undefined) ?? [])
 
   it('sends each record as a datagram of JSON, also of rejected requests', async () => {
-    add()
+    await add()
     await call('/get?x=1')
-    gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
+    subject.addPlugin('key-auth', await route.complete('key-auth', {}))
     await call('/refused')
     const texts = await receiver.first(2)
     expect(texts[0]).match(/^\{.*\}$/)
@@ -49,14 +51,14 @@ describe('udp-log', () => {
   })
 
   it("resolves the receiver's name", async () => {
-    add({ host: 'localhost' })
+    await add({ host: 'localhost' })
     await call()
     expect(await receiver.first(1)).have.length(1)
   })
 
   it('keeps records for an unreachable receiver, and sends them in order later', async () => {
     const { port } = receiver
-    add()
+    await add()
     await receiver.stop()
     // The first record is lost, since only the error that it triggers reveals that nobody listens.
     await call('/lost')
@@ -75,17 +77,19 @@ describe('udp-log', () => {
   })
 
   it('delays no request for an unresolvable host name, and logs that', async () => {
-    add({ host: 'no-such-host.invalid' })
+    await add({ host: 'no-such-host.invalid' })
     expect((await call()).status).equal(200)
     await until(() => gateway.lines.length > 0)
     expect(gateway.lines[0]?.sentence).match(/records queued/)
   })
 
   it('drops and counts a record that is too long for a datagram, and sends the others', async () => {
-    add()
+    const row = await add()
     await call('/first')
     await receiver.first(1)
-    add({}, gateway.addApi({ request_host: 'long', name: 'x'.repeat(70_000), upstream_url: upstream.url }))
+    // The record contains the route.
+    const long = gateway.add('routes', { hosts: ['long'], name: 'x'.repeat(70_000) })
+    gateway.add('plugins', { ...row, id: 'long', route: long.id as string })
     await ask(gateway.port, '/long', { headers: ['Host', 'long'] })
     await call('/after')
     expect(pathsOf(await receiver.first(2))).deep.equal(['/first', '/after'])
@@ -95,18 +99,10 @@ describe('udp-log', () => {
   })
 
   it('sends the remaining records before it stops @slow', async () => {
-    add()
+    await add()
     await Promise.all(Array.from({ length: 40 }, (_, i) => call(`/${i}`)))
     await gateway.stop()
     expect(new Set(pathsOf(await receiver.first(40))).size).equal(40)
     await gateway.start()
-  })
-
-  it('needs host and port in its configuration', () => {
-    const config = (input: JsonObject) =>
-      validate({ fields: udpLog.config }, input, { mode: 'create' }, systemRandom)
-    expect(config({ host: 'a', port: '514' })).deep.equal({ host: 'a', port: 514, timeout: 10_000 })
-    expect(() => config({ host: 'a', port: 0 })).throw()
-    expect(() => config({})).throw()
   })
 })
