@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { AdminServer } from '../../src/admin/listeners/admin-server.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
-import { adminSetup, startAdmin, type TestAdmin } from '../support/admin/admin.ts'
+import { adminSetup, endlessLog, startAdmin, type TestAdmin } from '../support/admin/test-admin.ts'
 import { certificate, certificateKey } from '../support/network/certificate.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
@@ -20,7 +20,7 @@ describe('Admin API over HTTPS', () => {
   let url: string
 
   before(async () => {
-    plain = await startAdmin(new MemoryStore())
+    plain = await startAdmin(new MemoryStore(), { log: endlessLog })
     for (const username of ['a', 'b']) await plain.json('POST', '/consumers', { username })
     server = new AdminServer(adminSetup(plain.options), { certificate, key: certificateKey })
     const { port } = await server.start({ host: '127.0.0.1', port: 0, ssl: true })
@@ -33,14 +33,14 @@ describe('Admin API over HTTPS', () => {
 
   it('responds to curl', async function () {
     requireProgram(this, 'curl')
-    expect(JSON.parse(await curl('--insecure', `${url}/consumers`))).include({ total: 2 })
+    expect(JSON.parse(await curl('--insecure', `${url}/consumers`)).data).length(2)
   })
 
   it('responds to a browser', async function () {
     const browser = await Browser.start(requireProgram(this, 'chromium'))
     try {
       await browser.open(`${url}/consumers`)
-      expect(JSON.parse(await browser.run(() => document.body.innerText))).include({ total: 2 })
+      expect(JSON.parse(await browser.run(() => document.body.innerText)).data).length(2)
     } finally {
       await browser.stop()
     }
@@ -61,10 +61,9 @@ describe('Admin API over HTTPS', () => {
       }`,
     )
     try {
-      const first = JSON.parse(await curl(`${nginx.url}/admin/consumers?size=1`))
-      expect(first.next).match(new RegExp(`^${nginx.url}/admin/consumers\\?`))
-      const second = JSON.parse(await curl(first.next))
-      expect([...first.data, ...second.data].map(({ username }) => username)).have.members(['a', 'b'])
+      const first = JSON.parse(await curl(`${nginx.url}/admin/cluster/events?size=1`))
+      expect(first.next).match(new RegExp(`^${nginx.url}/admin/cluster/events\\?`))
+      expect(JSON.parse(await curl(first.next))).include({ head: 9 })
     } finally {
       await nginx.stop()
     }

@@ -1,17 +1,19 @@
 // Checks that any input to the Admin API gets a JSON response, and never a server error.
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { startAdminOnPostgres, type TestAdmin } from '../support/admin/admin.ts'
+import { startAdminOnPostgres, type TestAdmin } from '../support/admin/test-admin.ts'
 import { anyJson, isUnpolluted, memberNames, runs } from './runs.ts'
 
 /** Attribute names: existing ones (plain, dotted and in brackets), and unknown ones. */
 const fieldNames = fc.oneof(
   fc.constantFrom(
     'name',
-    'request_host',
-    'request_path',
-    'upstream_url',
-    'strip_request_path',
+    'host',
+    'path',
+    'url',
+    'paths',
+    'strip_path',
+    'tags',
     'username',
     'custom_id',
     'id',
@@ -27,8 +29,8 @@ const fieldNames = fc.oneof(
     'since',
     'entity',
     'operation',
-    'consumer_id',
-    'api_id',
+    'consumer.id',
+    'service.id',
     'enabled',
     'a.__proto__.polluted',
   ),
@@ -53,7 +55,7 @@ const likely = fc.constantFrom(
   '\ud800',
   '99999999999999999999',
   ' ',
-  "'; drop table apis; --",
+  "'; drop table gateway_routes; --",
   '%',
 )
 const value = fc.oneof(likely, likely, anyJson)
@@ -65,7 +67,8 @@ const segment = fc
 const paths = fc.oneof(
   fc.constantFrom(
     '/',
-    '/apis',
+    '/services',
+    '/routes',
     '/consumers',
     '/plugins',
     '/cluster',
@@ -76,12 +79,12 @@ const paths = fc.oneof(
   ),
   fc
     .tuple(
-      fc.constantFrom('apis', 'consumers', 'plugins', 'cache', 'cluster/nodes', 'plugins/schema'),
+      fc.constantFrom('services', 'consumers', 'plugins', 'cache', 'cluster/nodes', 'plugins/schema'),
       segment,
     )
     .map((both) => `/${both.join('/')}`),
   fc
-    .tuple(fc.constantFrom('apis/a/plugins', 'consumers/a/key-auth', 'apis/a/plugins'), segment)
+    .tuple(fc.constantFrom('services/a/plugins', 'consumers/a/key-auth', 'services/a/plugins'), segment)
     .map((both) => `/${both.join('/')}`),
   fc.string({ maxLength: 12 }).map((text) => `/${text.replace(/[^\x21-\x22\x24-\x7e]/g, '')}`),
 )
@@ -126,7 +129,7 @@ describe('Admin API with random requests', () => {
   let admin: TestAdmin
   before(async () => {
     admin = await startAdminOnPostgres()
-    await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url: 'http://a.com' })
+    await admin.json('POST', '/services', { name: 'a', host: 'a.com' })
     await admin.json('POST', '/consumers', { username: 'a' })
   })
   after(() => admin.stop())

@@ -27,7 +27,7 @@ const uniqueRules: Readonly<Record<string, readonly (readonly string[])[]>> = {
   keyauth_credentials: [['id'], ['key']],
   gateway_services: [['id'], ['name']],
   gateway_routes: [['id'], ['name']],
-  gateway_consumers: [['id'], ['username']],
+  gateway_consumers: [['id'], ['username'], ['custom_id']],
   gateway_plugins: [['id'], ['name', 'route', 'service', 'consumer']],
   gateway_keyauth_credentials: [['id'], ['key']],
   gateway_targets: [['id'], ['upstream', 'target']],

@@ -6,7 +6,7 @@ import type { AdminLimits } from '../../../src/admin/listeners/admin-clients.ts'
 import { AdminServer } from '../../../src/admin/listeners/admin-server.ts'
 import type { LogFields } from '../../../src/base/logs/logger.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
-import { adminSetup, startAdmin, type TestAdmin } from '../../support/admin/admin.ts'
+import { adminSetup, startAdmin, type TestAdmin } from '../../support/admin/test-admin.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { collect } from '../../support/proxy/gateway.ts'
 import { ask, connect } from '../../support/proxy/raw-http.ts'
@@ -23,9 +23,8 @@ describe('Admin API with slow clients', () => {
     plain = await startAdmin(new MemoryStore())
     // This makes the responses large.
     for (let i = 0; i < 20; i++) {
-      await plain.json('POST', '/apis', {
-        request_host: `${i}.com`,
-        upstream_url: `http://a.com/${'x'.repeat(1000)}`,
+      await plain.json('POST', '/services', {
+        url: `http://a.com/${'x'.repeat(1000)}`,
       })
     }
   })
@@ -58,10 +57,10 @@ describe('Admin API with slow clients', () => {
   }
 
   const head = () => `Host: 127.0.0.1:${port}\r\n`
-  const get = async () => (await ask(port, '/apis', { headers: ['Host', `127.0.0.1:${port}`] })).status
+  const get = async () => (await ask(port, '/services', { headers: ['Host', `127.0.0.1:${port}`] })).status
   /** Begins a POST with this Content-Length, and sends the start of its body. */
   const post = (bytes: number) =>
-    `POST /apis HTTP/1.1\r\n${head()}Content-Type: application/json\r\nContent-Length: ${bytes}\r\n` +
+    `POST /services HTTP/1.1\r\n${head()}Content-Type: application/json\r\nContent-Length: ${bytes}\r\n` +
     'Expect: 100-continue\r\n\r\n{'
   const inHand = ({ received }: { received: string }) => received.startsWith('HTTP/1.1 100')
   /** The logged reasons for which clients were disconnected. */
@@ -72,7 +71,7 @@ describe('Admin API with slow clients', () => {
 
   it('responds with 408 after the time limits for head and body, and serves other clients meanwhile @slow', async () => {
     await start({ headMs: 1000, requestMs: 2000 })
-    const slowHead = await client('GET /apis HTTP/1.1\r\n')
+    const slowHead = await client('GET /services HTTP/1.1\r\n')
     const slowBody = await client(post(1000))
     expect(await get()).to.equal(200)
     await until(() => slowHead.closed && slowBody.closed)
@@ -85,7 +84,7 @@ describe('Admin API with slow clients', () => {
 
   it('responds to a request that waited during an event loop stall longer than the idle timeout @slow', async () => {
     await start({ idleMs: 10 })
-    const request = `GET /apis HTTP/1.1\r\n${head()}\r\n`
+    const request = `GET /services HTTP/1.1\r\n${head()}\r\n`
     const waiting = await client(request)
     await until(() => waiting.received.endsWith('}\n'))
     waiting.received = ''
@@ -104,7 +103,7 @@ describe('Admin API with slow clients', () => {
     reader.socket.pause()
     // Requests more responses than the socket buffers hold for a client that does not read.
     for (let i = 0; i < 10; i++) {
-      reader.socket.write(`GET /apis HTTP/1.1\r\n${head()}\r\n`.repeat(50))
+      reader.socket.write(`GET /services HTTP/1.1\r\n${head()}\r\n`.repeat(50))
     }
     await until(() => reasons().length > 0)
     expect(reasons()).to.deep.equal(['reads its response too slowly'])
@@ -116,7 +115,7 @@ describe('Admin API with slow clients', () => {
     const busy = await client(post(1000))
     await until(() => inHand(busy))
     const idle = await client()
-    const asking = await client(`GET /apis HTTP/1.1\r\n${head()}\r\n`)
+    const asking = await client(`GET /services HTTP/1.1\r\n${head()}\r\n`)
     await until(() => idle.closed && asking.received.startsWith('HTTP/1.1 200'))
     expect(busy.closed).to.equal(false)
     expect(reasons()).to.deep.equal(['too many connections'])
@@ -136,8 +135,8 @@ describe('Admin API with slow clients', () => {
     await start({ requestsMax: 1 })
     const busy = await client(post(15))
     await until(() => inHand(busy))
-    const gone = await client(`GET /apis HTTP/1.1\r\n${head()}\r\n`)
-    const waiting = await Promise.all([1, 2, 3].map(() => client(`GET /apis HTTP/1.1\r\n${head()}\r\n`)))
+    const gone = await client(`GET /services HTTP/1.1\r\n${head()}\r\n`)
+    const waiting = await Promise.all([1, 2, 3].map(() => client(`GET /services HTTP/1.1\r\n${head()}\r\n`)))
     gone.socket.destroy()
     busy.socket.write('"a": 1 "b": 2}')
     await until(() => waiting.every(({ received }) => received.startsWith('HTTP/1.1 200')))
@@ -146,7 +145,7 @@ describe('Admin API with slow clients', () => {
 
   it('responds to a request without a body although an empty last chunk follows it', async () => {
     await start({})
-    const stray = await client(`GET /apis HTTP/1.1\r\n${head()}\r\n0\r\n\r\n`)
+    const stray = await client(`GET /services HTTP/1.1\r\n${head()}\r\n0\r\n\r\n`)
     await until(() => stray.closed)
     expect(stray.received)
       .to.match(/^HTTP\/1\.1 200 /)

@@ -1,22 +1,23 @@
 // GET /cluster/events: the log, as pages and as a stream, through a real listener on a real log.
+
 import { connect } from 'node:net'
 import { expect } from 'chai'
+import type { GatewayAdminOptions } from '../../../src/admin/kong3/admin.ts'
 import { AdminServer } from '../../../src/admin/listeners/admin-server.ts'
 import { EventStreams, streamLimits } from '../../../src/admin/server/event-streams.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { DatastoreAway } from '../../../src/datastore/postgres/errors.ts'
-import type { Kong08AdminOptions } from '../../../src/kong08/admin/admin.ts'
-import { keyAuth } from '../../../src/kong08/plugins/key-auth.ts'
+import { gatewayPluginOptions } from '../../../src/node/host/admin-plugins.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
-import { adminSetup, type Reply } from '../../support/admin/admin.ts'
 import { EventClient } from '../../support/admin/event-client.ts'
 import { type EventNode, startEventNode } from '../../support/admin/event-node.ts'
+import { adminSetup, type Reply } from '../../support/admin/test-admin.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { eventually, nextEvent, until } from '../../support/wait.ts'
 
-const upstream_url = 'http://a.com'
+const service = { name: 'a', host: 'a.com', path: '/a' }
 
 const vault = definePlugin({
   name: 'vault',
@@ -30,7 +31,9 @@ const vault = definePlugin({
     },
   },
 })
-const plugins = [keyAuth, vault]
+
+/** `updated_at` changes only if a new second has begun. */
+const changedIn = ({ changed }: { changed: string[] }) => changed.filter((name) => name !== 'updated_at')
 
 describe('/cluster/events', () => {
   let test: TestDatabase
@@ -39,8 +42,8 @@ describe('/cluster/events', () => {
   let base: number
   const clients: EventClient[] = []
 
-  const start = async (options: Partial<Kong08AdminOptions> = {}) => {
-    running = await startEventNode(test, { plugins, ...options })
+  const start = async (options: Partial<GatewayAdminOptions> = {}) => {
+    running = await startEventNode(test, { ...gatewayPluginOptions([vault]), ...options })
     base = running.feed.applied().position
   }
 
@@ -59,7 +62,7 @@ describe('/cluster/events', () => {
   const positions = ({ body }: Reply) =>
     body.data.map(({ position }: { position: number }) => position - base)
   const addConsumers = (...names: string[]) =>
-    test.query('insert into consumers (username) select unnest($1::text[])', [names])
+    test.query('insert into gateway_consumers (username) select unnest($1::text[])', [names])
   const listen = async (query = '', headers: Record<string, string> = {}, origin = admin().origin) => {
     const client = await EventClient.open(`${origin}/cluster/events${query}`, headers)
     clients.push(client)
@@ -69,25 +72,27 @@ describe('/cluster/events', () => {
   describe('as pages', () => {
     it('lists changes, oldest first, with time, actor and transaction', async () => {
       await start()
-      const api = await admin().json('POST', '/apis', { name: 'a', request_path: '/a', upstream_url })
-      await admin().json('PATCH', '/apis/a', { request_path: '/b' })
+      const made = await admin().json('POST', '/services', service)
+      await admin().json('PATCH', '/services/a', { path: '/b' })
       await addConsumers('x', 'y')
       const { status, body } = await get(`?since=${base}`)
       expect(status).to.equal(200)
+      // Events leave out the columns that are not set.
+      const row = Object.fromEntries(Object.entries(made.body).filter(([, value]) => value !== null))
       const [created, updated, , last] = body.data
       const { at, ...rest } = created
       expect(at).to.be.closeTo(Date.now(), 60_000)
       expect(rest).to.deep.equal({
         position: base + 1,
         first: base + 1,
-        entity: 'apis',
+        entity: 'gateway_services',
         operation: 'create',
         schema: 1,
         actor: 'admin-api 127.0.0.1',
         old: null,
-        new: api.body,
+        new: row,
       })
-      expect(updated).to.deep.include({ changed: ['request_path'], old: api.body })
+      expect([updated.old, changedIn(updated)]).to.deep.equal([row, ['path']])
       expect(last).to.deep.include({ position: base + 4, first: base + 3, actor: null })
       expect(body).to.include({ head: base + 4, first_kept: 0 })
       expect(body).not.to.have.any.keys('next', 'pruned')
@@ -103,9 +108,9 @@ describe('/cluster/events', () => {
     it('links to the next page of events with the same filters @slow', async () => {
       await start()
       await addConsumers('a', 'b', 'c', 'd', 'e')
-      await test.query(`update consumers set custom_id = username`)
+      await test.query(`update gateway_consumers set custom_id = username`)
       const seen: number[] = []
-      let next: string | undefined = `?since=${base + 1}&size=2&entity=consumers&operation=create`
+      let next: string | undefined = `?since=${base + 1}&size=2&entity=gateway_consumers&operation=create`
       let pages = 0
       for (; next !== undefined; pages++) {
         const reply: Reply = await get(next)
@@ -114,9 +119,9 @@ describe('/cluster/events', () => {
       }
       expect(seen).to.deep.equal([2, 3, 4, 5])
       expect(pages).to.equal(3)
-      const { body } = await get(`?since=${base + 1}&size=2&entity=consumers&operation=create`)
+      const { body } = await get(`?since=${base + 1}&size=2&entity=gateway_consumers&operation=create`)
       expect(body.next).to.equal(
-        `${admin().origin}/cluster/events?since=${base + 3}&size=2&entity=consumers&operation=create`,
+        `${admin().origin}/cluster/events?since=${base + 3}&size=2&entity=gateway_consumers&operation=create`,
       )
     })
 
@@ -138,15 +143,15 @@ describe('/cluster/events', () => {
         ['since=x', { since: 'since is not a whole number from 0: "x"' }],
         ['size=1001', { size: 'size is not a whole number from 0 to 1000: "1001"' }],
         ['operation=drop', undefined],
-        ['entity=api', undefined],
+        ['entity=service', undefined],
         ['order=desc', { order: 'unknown field' }],
       ] as const) {
         const reply = await get(`?${query}`)
         expect(reply.status, query).to.equal(400)
         if (body) expect(reply.body).to.deep.equal(body)
       }
-      expect((await get('?entity=api')).body.entity).to.match(
-        /^"api" is not allowed\. Allowed values are: "apis", "consumers", .*"gateway_routes", .*"nodes", "log"$/,
+      expect((await get('?entity=service')).body.entity).to.match(
+        /^"service" is not allowed\. Allowed values are: .*"gateway_routes", .*"nodes", "log"$/,
       )
     })
 
@@ -166,9 +171,7 @@ describe('/cluster/events', () => {
       expect((await admin().form('POST', '/cluster/events', '')).status).to.equal(200)
       expect(event.headers.get('content-type')).to.equal('application/json; charset=utf-8')
       expect((await admin().fetch('HEAD', '/cluster/events')).status).to.equal(200)
-      const { status, headers } = await admin().delete('/cluster/events')
-      expect(status).to.equal(405)
-      expect(headers.get('allow')).to.equal('HEAD, GET, POST')
+      expect((await admin().delete('/cluster/events')).status).to.equal(405)
     })
   })
 
@@ -177,24 +180,26 @@ describe('/cluster/events', () => {
       await start()
       const json = (method: string, path: string, body: object) =>
         admin().json(method, path, body as Record<string, string>)
-      await json('POST', '/apis', { name: 'a', request_path: '/a', upstream_url })
+      await json('POST', '/services', service)
       await json('POST', '/consumers', { username: 'bob' })
       const key = await json('POST', '/consumers/bob/key-auth', { key: 'pass-1' })
       expect(key.body.key, 'a reply shows the key').to.equal('pass-1')
       await json('PATCH', `/consumers/bob/key-auth/${key.body.id}`, { key: 'pass-2' })
       await admin().delete(`/consumers/bob/key-auth/${key.body.id}`)
       const config = { url: 'u', token: 'pass-3', login: { user: 'me', password: 'pass-4' } }
-      const plugin = await json('POST', '/apis/a/plugins', { name: 'vault', config })
-      await json('PATCH', `/apis/a/plugins/${plugin.body.id}`, { config: { login: { password: 'pass-5' } } })
+      const plugin = await json('POST', '/services/a/plugins', { name: 'vault', config })
+      await json('PATCH', `/services/a/plugins/${plugin.body.id}`, {
+        config: { login: { password: 'pass-5' } },
+      })
       // What this node does not know: a plugin, a table, a newer version of a table.
       await test.query(
-        `insert into plugins (name, api_id, config) select 'other', id, '{"token": "pass-6"}' from apis`,
+        `insert into gateway_plugins (name, protocols, config) values ('other', '[]', '{"token": "pass-6"}')`,
       )
       await test.query(`create table others (id uuid primary key, secret text)`)
       await test.query(`select log_changes('others'::regclass)`)
       await test.query(`insert into others values (gen_random_uuid(), 'pass-7')`)
-      await test.query(`select log_changes('consumers'::regclass, 2)`)
-      await test.query(`update consumers set custom_id = 'pass-8'`)
+      await test.query(`select log_changes('gateway_consumers'::regclass, 2)`)
+      await test.query(`update gateway_consumers set custom_id = 'pass-8'`)
 
       const stream = await listen(`?since=${base}`)
       const page = await get(`?since=${base}`)
@@ -213,19 +218,25 @@ describe('/cluster/events', () => {
           (event: { entity: string; operation: string }) =>
             event.entity === entity && event.operation === operation,
         )
-      expect(of('keyauth_credentials', 'update')).to.deep.include({
+      const masked = {
+        id: key.body.id,
+        created_at: key.body.created_at,
+        consumer: key.body.consumer.id,
+        key: '******',
+      }
+      expect(of('gateway_keyauth_credentials', 'update')).to.deep.include({
         changed: ['key'],
-        old: { ...key.body, key: '******' },
-        new: { ...key.body, key: '******' },
+        old: masked,
+        new: masked,
       })
-      expect(of('plugins', 'update')).to.deep.include({ changed: ['config'] })
-      expect(of('plugins', 'update').new.config).to.deep.equal({
+      expect(changedIn(of('gateway_plugins', 'update'))).to.deep.equal(['config'])
+      expect(of('gateway_plugins', 'update').new.config).to.deep.equal({
         url: 'u',
         token: '******',
         login: { user: 'me', password: '******' },
       })
       expect(of('others', 'create').new).to.include({ secret: '******' })
-      expect(of('consumers', 'update')).to.deep.include({ schema: 2, changed: ['custom_id'] })
+      expect(of('gateway_consumers', 'update')).to.deep.include({ schema: 2, changed: ['custom_id'] })
     })
 
     it('lists nodes that joined and left', async () => {
@@ -303,20 +314,22 @@ describe('/cluster/events', () => {
     it('streams a transaction of ten thousand rows completely @slow', async () => {
       await start()
       const client = await listen()
-      await test.query(`insert into consumers (username) select 'n' || n from generate_series(1, 10000) n`)
+      await test.query(
+        `insert into gateway_consumers (username) select 'n' || n from generate_series(1, 10000) n`,
+      )
       await client.reaches(base + 10_000)
       expect(client.positions()).to.deep.equal(Array.from({ length: 10_000 }, (_, i) => base + 1 + i))
     })
 
     it('filters streamed events @slow', async () => {
       await start()
-      const client = await listen('?entity=apis&operation=delete')
+      const client = await listen('?entity=gateway_services&operation=delete')
       await addConsumers('a')
-      await admin().json('POST', '/apis', { name: 'a', request_path: '/a', upstream_url })
-      await admin().delete('/apis/a')
+      await admin().json('POST', '/services', service)
+      await admin().delete('/services/a')
       await client.reaches(base + 3)
       expect(client.positions()).to.deep.equal([base + 3])
-      expect((await listen('?entity=api')).response.statusCode).to.equal(400)
+      expect((await listen('?entity=service')).response.statusCode).to.equal(400)
     })
 
     it('streams a reset when the history has changed, and continues with the new one @slow', async () => {
@@ -327,7 +340,7 @@ describe('/cluster/events', () => {
       await test.query(`begin; alter table events disable trigger refuse_hole;
         delete from events where position = (select max(position) from events);
         alter table events enable always trigger refuse_hole;
-        insert into consumers (username) values ('another'); commit`)
+        insert into gateway_consumers (username) values ('another'); commit`)
       await eventually(() => expect(client.events.length).to.equal(2))
       expect(client.events[1]).to.deep.equal({
         id: base + 1,
@@ -426,11 +439,11 @@ describe('/cluster/events', () => {
       await nextEvent(socket, 'connect')
       socket.write('GET /cluster/events HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n')
       // More than the socket buffers hold. A client that reads is not affected.
-      await test.query('alter table consumers drop constraint consumers_username_key')
+      await test.query('alter table gateway_consumers drop constraint gateway_consumers_username_key')
       const reader = await listen()
       for (let head = base; warned.length === 0; head += 4) {
         await test.query(
-          `insert into consumers (username) select repeat('a', 1000000) from generate_series(1, 4)`,
+          `insert into gateway_consumers (username) select repeat('a', 1000000) from generate_series(1, 4)`,
         )
         await reader.reaches(head + 4)
       }

@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { AdminServer } from '../../../src/admin/listeners/admin-server.ts'
 import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
-import { adminSetup, startAdmin, type TestAdmin } from '../../support/admin/admin.ts'
+import { adminSetup, endlessLog, startAdmin, type TestAdmin } from '../../support/admin/test-admin.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { ask, connectTls, exchange } from '../../support/proxy/raw-http.ts'
@@ -16,7 +16,7 @@ describe('Admin API over HTTPS', () => {
   let host: string
 
   before(async () => {
-    plain = await startAdmin(new MemoryStore())
+    plain = await startAdmin(new MemoryStore(), { log: endlessLog })
     server = new AdminServer(adminSetup({ ...plain.options, tokens: ['t'] }), {
       certificate,
       key: certificateKey,
@@ -34,19 +34,19 @@ describe('Admin API over HTTPS', () => {
     ask(port, target, { headers: ['Host', host, 'Authorization', 'Bearer t', ...headers], tls })
 
   it('responds only to clients that trust its certificate', async () => {
-    expect((await get('/apis')).status).to.equal(200)
-    const refused = await get('/apis', [], { ca: [] }).catch((error) => error)
+    expect((await get('/services')).status).to.equal(200)
+    const refused = await get('/services', [], { ca: [] }).catch((error) => error)
     expect(refused.code).to.equal('DEPTH_ZERO_SELF_SIGNED_CERT')
-    const elsewhere = await get('/apis', [], { servername: 'other.com' }).catch((error) => error)
+    const elsewhere = await get('/services', [], { servername: 'other.com' }).catch((error) => error)
     expect(elsewhere.code).to.equal('ERR_TLS_CERT_ALTNAME_INVALID')
   })
 
   it('checks the token, Origin with its scheme, and Host unless the token is valid', async () => {
-    expect((await ask(port, '/apis', { headers: ['Host', host], tls: {} })).status).to.equal(401)
-    expect((await get('/apis', ['Origin', `https://${host}`])).status).to.equal(200)
-    expect((await get('/apis', ['Origin', `http://${host}`])).status).to.equal(403)
+    expect((await ask(port, '/services', { headers: ['Host', host], tls: {} })).status).to.equal(401)
+    expect((await get('/services', ['Origin', `https://${host}`])).status).to.equal(200)
+    expect((await get('/services', ['Origin', `http://${host}`])).status).to.equal(403)
     const statusAt = async (...headers: string[]) =>
-      (await ask(port, '/apis', { headers: ['Host', 'evil.com', ...headers], tls: {} })).status
+      (await ask(port, '/services', { headers: ['Host', 'evil.com', ...headers], tls: {} })).status
     expect(await statusAt('Authorization', 'Bearer u')).to.equal(403)
     expect(await statusAt('Authorization', 'Bearer t')).to.equal(200)
     expect(await statusAt('Kong-Admin-Token', 't')).to.equal(200)
@@ -54,15 +54,14 @@ describe('Admin API over HTTPS', () => {
   })
 
   it('links to the next page with https and without the default port @slow', async () => {
-    for (const request_host of ['a.com', 'b.com']) {
-      await plain.json('POST', '/apis', { request_host, upstream_url: 'http://a.com' })
-    }
-    expect(JSON.parse((await get('/apis?size=1')).body).next).to.match(new RegExp(`^https://${host}/apis\\?`))
-    const bare = await ask(port, '/apis?size=1', {
+    expect(JSON.parse((await get('/cluster/events?size=1')).body).next).to.match(
+      new RegExp(`^https://${host}/cluster/events\\?`),
+    )
+    const bare = await ask(port, '/cluster/events?size=1', {
       headers: ['Host', 'localhost:443', 'Authorization', 'Bearer t'],
       tls: {},
     })
-    expect(JSON.parse(bare.body).next).to.match(/^https:\/\/localhost\/apis\?/)
+    expect(JSON.parse(bare.body).next).to.match(/^https:\/\/localhost\/cluster\/events\?/)
   })
 
   it('speaks HTTP/1.1 with clients that also offer HTTP/2, like curl and browsers', async () => {
@@ -77,7 +76,7 @@ describe('Admin API over HTTPS', () => {
     )
     expect(old).to.be.instanceOf(Error)
     await exchange(port, 'GET / HTTP/1.1\r\nHost: localhost\r\n\r\n')
-    expect((await get('/apis')).status).to.equal(200)
+    expect((await get('/services')).status).to.equal(200)
   })
 
   it('uses a new certificate from the next handshake on, and keeps open connections', async () => {
@@ -85,10 +84,10 @@ describe('Admin API over HTTPS', () => {
     const other = makeSelfSigned({ validFrom: 0, validTo: Date.now() + 1e9, serial: '55'.repeat(16) })
     const setup = adminSetup({ ...plain.options, tokens: ['t'] })
     server.reload(setup, other)
-    expect((await get('/apis', [], { ca: other.certificate })).status).to.equal(200)
-    expect((await get('/apis').catch((error) => error)).code).to.equal('DEPTH_ZERO_SELF_SIGNED_CERT')
+    expect((await get('/services', [], { ca: other.certificate })).status).to.equal(200)
+    expect((await get('/services').catch((error) => error)).code).to.equal('DEPTH_ZERO_SELF_SIGNED_CERT')
     socket.write(
-      `GET /apis HTTP/1.1\r\nHost: ${host}\r\nAuthorization: Bearer t\r\nConnection: close\r\n\r\n`,
+      `GET /services HTTP/1.1\r\nHost: ${host}\r\nAuthorization: Bearer t\r\nConnection: close\r\n\r\n`,
     )
     const answer = (await socket.setEncoding('utf8').toArray()).join('')
     expect(answer).to.match(/^HTTP\/1\.1 200 /)

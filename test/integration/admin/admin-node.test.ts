@@ -1,24 +1,23 @@
 // Tests the Admin API endpoints that depend on the node: its state, its cache, its datastore and access
 // control.
+
 import { type IncomingMessage, request } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { expect } from 'chai'
-import type { Json, Row } from '../../../src/base/json.ts'
+import { createGatewayAdmin, type GatewayAdminOptions } from '../../../src/admin/kong3/admin.ts'
+import type { NodeCache } from '../../../src/admin/server/routes/cache.ts'
+import type { Json } from '../../../src/base/json.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
-import { packageVersion } from '../../../src/base/os/version.ts'
 import {
   DatastoreAway,
   DatastoreError,
   LoginRefused,
   OutcomeUnknown,
 } from '../../../src/datastore/postgres/errors.ts'
-import { createKong08Admin, type Kong08AdminOptions } from '../../../src/kong08/admin/admin.ts'
-import type { ApiCache } from '../../../src/kong08/admin/api-table.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
-import { emptyCluster, samplePlugins, startAdmin, type TestAdmin } from '../../support/admin/admin.ts'
+import { emptyCluster } from '../../../src/testing/standalone-admin.ts'
+import { startAdmin, type TestAdmin } from '../../support/admin/test-admin.ts'
 import { nextEvent } from '../../support/wait.ts'
-
-const upstream_url = 'http://a.com'
 
 describe('Admin API', () => {
   let admin: TestAdmin
@@ -30,40 +29,13 @@ describe('Admin API', () => {
   }
   afterEach(stop)
 
-  const start = async (options: Partial<Kong08AdminOptions> = {}) => {
+  const start = async (options: Partial<GatewayAdminOptions> = {}) => {
     await stop()
     store = new MemoryStore()
-    admin = running = await startAdmin(store, { plugins: samplePlugins, ...options })
+    admin = running = await startAdmin(store, options)
   }
 
-  describe('/', () => {
-    it('describes the node', async () => {
-      await start()
-      await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
-      await admin.json('POST', '/apis/a/plugins', { name: 'key-auth' })
-      const { status, body } = await admin.get('/')
-      expect(status).to.equal(200)
-      expect(body).to.deep.include({
-        tagline: 'Welcome to kong',
-        version: '0.8.3',
-        troop: { version: packageVersion() },
-        hostname: 'gw-1',
-        configuration: { admin_api_listen: '127.0.0.1:8001', postgres: { password: '******' } },
-      })
-      expect(body.timers).to.have.keys('running', 'pending')
-      expect(body.lua_version).to.be.a('string')
-      expect(body.plugins.available_on_server).to.deep.equal(samplePlugins.map(({ name }) => name))
-      expect(body.plugins.enabled_in_cluster).to.deep.equal(['key-auth'])
-    })
-
-    it('sends arrays for empty lists', async () => {
-      await start({ plugins: [] })
-      expect((await admin.get('/')).body.plugins).to.deep.equal({
-        available_on_server: [],
-        enabled_in_cluster: [],
-      })
-    })
-
+  describe('/cluster/positions', () => {
     it('reports position and propagation time of every member', async () => {
       const known = { applied: 9, lag: 0, freshnessMs: 12.5, silentMs: 3, propagationMs: { push: 1.5 } }
       const unknown = { applied: null, lag: null, freshnessMs: null, silentMs: null, propagationMs: {} }
@@ -104,32 +76,6 @@ describe('Admin API', () => {
         total: 2,
       })
     })
-
-    it('leaves no rejection unhandled, which would stop the node, if the datastore is unreachable', async () => {
-      const away = new DatastoreAway(new Error('refused'))
-      await start({ countNodes: () => Promise.reject(away) })
-      store.failure = away
-      expect((await admin.get('/status')).status).to.equal(503)
-    })
-
-    it('counts connections and entities, including those of plugins', async () => {
-      await start()
-      await admin.json('POST', '/consumers', { username: 'bob' })
-      const { body } = await admin.get('/status')
-      expect(body).to.have.keys('server', 'database')
-      expect(body.database).to.deep.equal({
-        apis: 0,
-        consumers: 1,
-        plugins: 0,
-        keyauth_credentials: 0,
-        ratelimiting_metrics: 0,
-        nodes: 1,
-      })
-      const counters = ['active', 'reading', 'writing', 'waiting', 'accepted', 'handled'].map(
-        (n) => `connections_${n}`,
-      )
-      expect(body.server).to.have.keys(...counters, 'total_requests')
-    })
   })
 
   describe('/metrics', () => {
@@ -154,21 +100,10 @@ describe('Admin API', () => {
   })
 
   describe('/cache', () => {
-    const api: Row = {
-      id: '1',
-      created_at: 0,
-      name: 'a',
-      request_host: 'a.com',
-      request_path: null,
-      upstream_url,
-    }
-    const wildcard: Row = { ...api, request_host: '*.b-c.com', request_path: '/b.c' }
-    const path: Row = { ...api, request_host: null, request_path: '/b.c/longer' }
     const entries = new Map<string, Json>()
     const done: string[] = []
-    const cache: ApiCache = {
+    const cache: NodeCache = {
       read: (key) => entries.get(key),
-      apis: () => [api, wildcard, path],
       drop: async (key) => void done.push(`drop ${key}`),
       purge: async () => void done.push('purge'),
     }
@@ -182,41 +117,14 @@ describe('Admin API', () => {
       expect((await admin.get('/cache/n')).body).to.deep.equal({ message: 5 })
     })
 
-    it("shows the router's APIs in the format of 0.8", async () => {
-      await start({ cache })
-      const { request_path: _, ...shown } = api
-      const { body } = await admin.get('/cache/ALL_APIS_BY_DIC')
-      expect(body.by_dns).to.deep.equal({ 'a.com': shown })
-      expect(body.wildcard_dns_arr).to.deep.equal([{ pattern: '^.+%.b%-c%.com$', api: wildcard }])
-      expect(body.request_path_arr.map(({ request_path }: Row) => request_path)).to.deep.equal([
-        '/b.c/longer',
-        '/b.c',
-      ])
-      expect(body.request_path_arr[1]).to.deep.equal({
-        request_path: '/b.c',
-        strip_request_path_pattern: '/b%.c',
-        api: wildcard,
-      })
-    })
-
-    it('responds with 404 while the router is not loaded', async () => {
-      await start({ cache: { ...cache, apis: () => undefined } })
-      expect((await admin.get('/cache/ALL_APIS_BY_DIC')).status).to.equal(404)
-    })
-
     it('deletes one cache key or all, also unknown ones', async () => {
       await start({ cache })
-      for (const key of ['ALL_APIS_BY_DIC', 'unknown', 'ldap_credentials%2Fbob', '']) {
+      for (const key of ['n', 'unknown', 'ldap_credentials%2Fbob', '']) {
         const reply = await admin.delete(`/cache/${key}`)
         expect(reply.status).to.equal(204)
         expect(reply.text).to.equal('')
       }
-      expect(done).to.deep.equal([
-        'drop ALL_APIS_BY_DIC',
-        'drop unknown',
-        'drop ldap_credentials/bob',
-        'purge',
-      ])
+      expect(done).to.deep.equal(['drop n', 'drop unknown', 'drop ldap_credentials/bob', 'purge'])
     })
   })
 
@@ -247,7 +155,7 @@ describe('Admin API', () => {
       }
       expect(told).to.deep.equal([name, name, 'gw-2', name, name, 'gw-2'])
       // The datastore cannot store this name, so no query is sent.
-      expect((await admin.delete('/cluster/nodes/%00')).status).to.equal(404)
+      expect((await admin.delete('/cluster/nodes/%00')).status).to.equal(400)
       expect(told).to.have.length(6)
       expect((await admin.get('/cluster/nodes/gw-2')).status).to.equal(405)
     })
@@ -258,7 +166,7 @@ describe('Admin API', () => {
       await start()
       store.failure = failure
       const [get, post] = [
-        await admin.get('/apis'),
+        await admin.get('/services'),
         await admin.json('POST', '/consumers', { username: 'a' }),
       ]
       // Only the response to a write states that nothing was changed.
@@ -316,7 +224,7 @@ describe('Admin API', () => {
       const failure = new DatastoreError('secret detail', undefined, 'XX000')
       await start({ logger: { ...silentLogger, error: (_, fields) => logged.push(fields?.error) } })
       store.failure = failure
-      const reply = await admin.get('/status')
+      const reply = await admin.get('/services')
       expect(reply.status).to.equal(500)
       expect(reply.text).to.equal('{"message":"An unexpected error occurred"}\n')
       expect(logged).to.deep.equal([failure])
@@ -327,7 +235,7 @@ describe('Admin API', () => {
     await start()
     const unknown = await admin.get('/nowhere')
     expect([unknown.status, unknown.text]).to.deep.equal([404, '{"message":"Not found"}\n'])
-    const wrong = await admin.json('POST', '/apis/any', {})
+    const wrong = await admin.json('POST', '/services/any', {})
     expect([wrong.status, wrong.text]).to.deep.equal([405, '{"message":"Method not allowed"}\n'])
     const done = await admin.delete('/cache')
     expect([done.status, done.text, done.headers.get('content-type')]).to.deep.equal([204, '', null])
@@ -386,7 +294,7 @@ describe('Admin API', () => {
         expect(reply.status).to.equal(400)
         expect(reply.body.message).to.include(`"${wait}"`)
       }
-      expect((await admin.get('/consumers?username=bob-99')).body.total).to.equal(0)
+      expect((await admin.get('/consumers/bob-99')).status).to.equal(404)
     })
 
     it('responds with 201 and X-Troop-Applied 0/1 if this node could not apply a write', async () => {
@@ -401,7 +309,7 @@ describe('Admin API', () => {
   describe('access control', () => {
     /** fetch sets these headers itself. */
     const ask = async (headers: Record<string, string>, method = 'GET') => {
-      const sent = request(`${admin.origin}/apis`, { headers, method, agent: false }).end()
+      const sent = request(`${admin.origin}/services`, { headers, method, agent: false }).end()
       const [response] = (await nextEvent(sent, 'response')) as [IncomingMessage]
       response.resume()
       return response
@@ -485,7 +393,7 @@ describe('Admin API', () => {
 
     it('rejects an unknown Host, and reports the origin setting that would allow it', async () => {
       await start({})
-      const sent = request(`${admin.origin}/apis`, { headers: { host: 'kong:8001' }, agent: false }).end()
+      const sent = request(`${admin.origin}/services`, { headers: { host: 'kong:8001' }, agent: false }).end()
       const [response] = (await nextEvent(sent, 'response')) as [IncomingMessage]
       expect(await json(response)).to.deep.equal({
         message:
@@ -561,7 +469,7 @@ describe('Admin API', () => {
           { host: '0.0.0.0', port: 8444 },
         ],
       }
-      const make = (options: object) => createKong08Admin({ ...admin.options, ...options })
+      const make = (options: object) => createGatewayAdmin({ ...admin.options, ...options })
       expect(() => make(open))
         .to.throw('at 0.0.0.0:8444 would be exposed to other machines')
         .with.property('code', 'admin-exposed')

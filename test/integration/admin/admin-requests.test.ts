@@ -1,25 +1,33 @@
 // Tests request parsing and response formats that all endpoints share, especially with hostile input.
+
 import { type IncomingMessage, request } from 'node:http'
 import { connect } from 'node:net'
 import { expect } from 'chai'
 import { bodyBytesMax } from '../../../src/admin/server/body.ts'
 import { packageVersion } from '../../../src/base/os/version.ts'
-import { startAdminOnPostgres, type TestAdmin } from '../../support/admin/admin.ts'
+import { emptyCluster } from '../../../src/testing/standalone-admin.ts'
+import { endlessLog, startAdminOnPostgres, type TestAdmin } from '../../support/admin/test-admin.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { nextEvent } from '../../support/wait.ts'
 
-const upstream_url = 'http://api-test.com'
+const service = { name: 'a', host: 'a.com' }
 const json = { 'content-type': 'application/json' }
 
 describe('admin requests', () => {
   let admin: TestAdmin & { readonly test: TestDatabase }
+  /** The name in the last request to remove a node. */
+  let removed: string | undefined
   before(async () => {
-    admin = await startAdminOnPostgres()
+    const forceLeave = async (name: string) => {
+      removed = name
+      return true
+    }
+    admin = await startAdminOnPostgres({ log: endlessLog, cluster: { ...emptyCluster, forceLeave } })
   })
   after(() => admin.stop())
   afterEach(async () => {
-    await admin.test.query('delete from apis')
-    await admin.test.query('delete from consumers')
+    await admin.test.query('delete from gateway_services')
+    await admin.test.query('delete from gateway_consumers')
   })
 
   const post = (
@@ -30,55 +38,31 @@ describe('admin requests', () => {
 
   describe('routes', () => {
     it('serves routes with and without a trailing slash, and never redirects', async () => {
-      for (const path of ['/apis', '/apis/', '/status/', '/plugins/enabled/', '/cluster-of-none']) {
+      for (const path of ['/services', '/services/', '/status/', '/plugins/enabled/', '/cluster-of-none']) {
         const reply = await admin.fetch('GET', path, { redirect: 'manual' })
         expect(reply.status, path).to.equal(path === '/cluster-of-none' ? 404 : 200)
       }
     })
 
     it('responds with 404 to an unknown path and 405 to a wrong method, before it reads entities', async () => {
-      for (const method of ['POST', 'DELETE', 'PUT', 'PATCH']) {
-        const reply = await admin.form(method, '/', { a: '1' })
-        expect(reply.status).to.equal(405)
-        expect(reply.body).to.deep.equal({ message: 'Method not allowed' })
-        expect(reply.headers.get('allow')).to.equal('HEAD, GET')
-      }
-      const others = [
-        'POST /apis/unknown',
-        'GET /cache',
-        'PUT /apis/unknown',
-        'PATCH /plugins/enabled',
-        'POST /status',
-      ]
-      for (const other of others) {
+      for (const other of ['POST /', 'DELETE /', 'POST /services/unknown', 'GET /cache', 'POST /status']) {
         const [method, path] = other.split(' ') as [string, string]
         const reply = method === 'GET' ? await admin.get(path) : await admin.form(method, path, { a: '1' })
-        expect(reply.status, other).to.equal(405)
+        expect([reply.status, reply.body], other).to.deep.equal([405, { message: 'Method not allowed' }])
       }
-      for (const path of ['/unknown', '/APIS', '/apis/a/b/c/d', '/nginx_status']) {
+      for (const path of ['/unknown', '/SERVICES', '/services/a/b/c/d']) {
         const reply = await admin.get(path)
-        expect(reply.status, path).to.equal(404)
-        expect(reply.text).to.equal('{"message":"Not found"}\n')
+        expect([reply.status, reply.text], path).to.deep.equal([404, '{"message":"Not found"}\n'])
       }
     })
 
     it('responds to HEAD like to GET, without a body or a Content-Type', async () => {
-      await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
-      const statuses = { '/apis': 200, '/apis/a': 200, '/apis/unknown': 404, '/cache': 200, '/unknown': 404 }
+      await admin.json('POST', '/services', service)
+      const statuses = { '/services': 200, '/services/a': 200, '/services/unknown': 404, '/unknown': 404 }
       for (const [path, status] of Object.entries(statuses)) {
         const reply = await admin.fetch('HEAD', path)
         expect(reply.status, path).to.equal(status)
         expect(reply.text).to.equal('')
-      }
-    })
-
-    it('responds to OPTIONS on any path with the available methods', async () => {
-      for (const path of ['/', '/apis/x', '/unknown']) {
-        const reply = await admin.fetch('OPTIONS', path)
-        expect(reply.status).to.equal(204)
-        expect(reply.headers.get('access-control-allow-methods')).to.equal('GET,HEAD,PUT,PATCH,POST,DELETE')
-        expect(reply.headers.get('access-control-allow-headers')).to.include('Content-Type')
-        expect(reply.headers.has('access-control-allow-origin')).to.equal(false)
       }
     })
 
@@ -91,7 +75,7 @@ describe('admin requests', () => {
 
   describe('responses', () => {
     it('sends JSON with a trailing newline and a Server header', async () => {
-      for (const path of ['/', '/apis', '/unknown', '/apis/unknown']) {
+      for (const path of ['/', '/services', '/unknown', '/services/unknown']) {
         const reply = await admin.get(path)
         expect(reply.headers.get('content-type')).to.equal('application/json; charset=utf-8')
         expect(reply.headers.get('server')).to.equal(`troop/${packageVersion()}`)
@@ -101,58 +85,29 @@ describe('admin requests', () => {
     })
 
     it('sends slashes unescaped, and [] for empty lists', async () => {
-      await admin.json('POST', '/apis', { request_path: '/a', upstream_url })
-      const body = { name: 'ip-restriction', config: { whitelist: [] } }
-      const reply = await admin.json('POST', '/apis/a/plugins', body)
-      expect(reply.text).to.include('"whitelist":[]')
-      expect((await admin.get('/apis/a')).text).to.include('"request_path":"/a"')
+      await admin.json('POST', '/services', { ...service, path: '/a' })
+      const body = { name: 'ip-restriction', config: { allow: [], deny: ['10.0.0.1'] } }
+      const reply = await admin.json('POST', '/services/a/plugins', body)
+      expect(reply.text).to.include('"allow":[]')
+      expect((await admin.get('/services/a')).text).to.include('"path":"/a"')
     })
   })
 
   describe('request bodies', () => {
-    it('rejects a body without Content-Type before it checks anything else', async () => {
-      for (const path of ['/apis', '/unknown', '/']) {
-        for (const headers of [{}, { 'content-type': ' ' }] as Record<string, string>[]) {
-          const reply = await admin.fetch('POST', path, { body: new Uint8Array(1), headers })
-          expect(reply.status).to.equal(415)
-          expect(reply.body.message).to.include('Content-Type')
-        }
-      }
-    })
-
     it('rejects malformed JSON', async () => {
-      const broken = ['{"name":"a","request_host":"a.com"', ' ', '{"a":1}}', "{'a':1}", '\ufeff\ufeff{}']
+      const broken = ['{"name":"a","host":"a.com"', ' ', '{"a":1}}', "{'a':1}", '\ufeff\ufeff{}']
       for (const text of [...broken, new Uint8Array([123, 34, 255, 34, 58, 49, 125])]) {
-        const reply = await post('/apis', text)
+        const reply = await post('/services', text)
         expect(reply.status, String(text)).to.equal(400)
         expect(reply.text).to.equal('{"message":"Cannot parse JSON body"}\n')
       }
     })
 
-    it('rejects a JSON body that is not an object', async () => {
-      for (const text of ['null', '1', '"a"', 'true', '[]', '[{"name":"a"}]']) {
-        const reply = await post('/apis', text)
-        expect(reply.status, text).to.equal(400)
-        expect(reply.body).to.deep.equal({ message: 'JSON body is not an object' })
-      }
-    })
-
-    it('accepts a missing body with any Content-Type', async () => {
-      expect((await admin.fetch('GET', '/apis', { headers: json })).status).to.equal(200)
+    it('accepts a missing body', async () => {
+      expect((await admin.fetch('GET', '/services', { headers: json })).status).to.equal(200)
       expect((await admin.fetch('DELETE', '/cache', { headers: json })).status).to.equal(204)
       await admin.json('POST', '/consumers', { username: 'bob' })
-      for (const headers of [json, {}] as Record<string, string>[]) {
-        expect((await admin.fetch('POST', '/consumers/bob/key-auth', { headers })).status).to.equal(201)
-      }
-    })
-
-    it('parses JSON with any media type that clients use for it @slow', async () => {
-      const types = ['text/plain', 'text/plain;charset=UTF-8', 'text/json', 'application/merge-patch+json']
-      for (const type of types) {
-        const reply = await post('/consumers', '{"username":"bob"}', { 'content-type': type })
-        expect(reply.body.username, type).to.equal('bob')
-        await admin.delete('/consumers/bob')
-      }
+      expect((await admin.fetch('POST', '/consumers/bob/key-auth')).status).to.equal(201)
     })
 
     it('parses JSON with a byte order mark or in UTF-16, as Windows saves it', async () => {
@@ -178,10 +133,10 @@ describe('admin requests', () => {
         new Blob(['5'], { type: 'application/octet-stream' }),
         'limit.txt',
       )
-      await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
-      const reply = await admin.fetch('POST', '/apis/a/plugins', { body: form })
+      await admin.json('POST', '/services', service)
+      const reply = await admin.fetch('POST', '/services/a/plugins', { body: form })
       expect(reply.status).to.equal(201)
-      expect(reply.body.config).to.deep.equal({ limits: { video: { minute: 5 } } })
+      expect(reply.body.config.limits.video).to.include({ minute: 5 })
     })
 
     it('rejects malformed multipart bodies', async () => {
@@ -192,8 +147,6 @@ describe('admin requests', () => {
         expect(reply.status, text.slice(0, 100)).to.equal(400)
       }
       expect((await post('/consumers', 'x', { 'content-type': 'multipart/form-data' })).status).to.equal(400)
-      const many = await post('/consumers', `${part('1').repeat(101)}--x--\r\n`, type)
-      expect(many.body.message).to.include('Too many form fields: 101')
     })
 
     it('rejects a binary file in a multipart body, and names its part', async () => {
@@ -204,29 +157,13 @@ describe('admin requests', () => {
       expect(reply.body.message).to.match(/^username: .* PEM/)
     })
 
-    it('rejects an unsupported Content-Type, and names it', async () => {
-      const reply = await post('/consumers?username=bob', '<a/>', { 'content-type': 'text/xml' })
-      expect(reply.status).to.equal(415)
-      expect(reply.body.message).to.match(/^Content-Type text\/xml is not supported: use application\/json,/)
-      expect((await post('/consumers?username=bob', '', { 'content-type': 'text/xml' })).status).to.equal(201)
-    })
-
-    it('lets the body override the query string, and rejects unknown fields in both', async () => {
-      expect((await admin.json('POST', '/consumers?username=a', { username: 'b' })).body.username).to.equal(
-        'b',
-      )
-      expect((await admin.form('POST', '/consumers?foo=1', { username: 'c' })).body).to.deep.equal({
-        foo: 'foo is an unknown field',
-      })
-    })
-
     it('accepts a body above 10 kB', async () => {
-      await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
+      await admin.json('POST', '/services', service)
       const addresses = Array.from({ length: 1000 }, (_, n) => `10.0.${n >> 8}.${n & 255}`)
-      const body = { name: 'ip-restriction', 'config.blacklist': addresses.join(',') }
-      const reply = await admin.form('POST', '/apis/a/plugins', body)
+      const body = { name: 'ip-restriction', config: { deny: addresses } }
+      const reply = await admin.json('POST', '/services/a/plugins', body)
       expect(reply.status).to.equal(201)
-      expect(reply.body.config.blacklist).to.deep.equal(addresses)
+      expect(reply.body.config.deny).to.deep.equal(addresses)
     })
 
     it('rejects a body above 10 MB, with and without Content-Length, and keeps the connection @slow', async () => {
@@ -243,12 +180,8 @@ describe('admin requests', () => {
       expect(chunked.status).to.equal(413)
       const most = await post('/consumers', JSON.stringify({ foo: 'a'.repeat(bodyBytesMax - 10) }))
       expect(most.status).to.equal(400)
-      expect(most.body).to.deep.equal({
-        foo: 'foo is an unknown field',
-        username: "At least a 'custom_id' or a 'username' must be specified",
-        custom_id: "At least a 'custom_id' or a 'username' must be specified",
-      })
-      expect((await admin.get('/apis')).status).to.equal(200)
+      expect(most.body.fields).to.include({ foo: 'unknown field' })
+      expect((await admin.get('/services')).status).to.equal(200)
     })
 
     it('reads a rejected body to its end, so that the next request is served @slow', async () => {
@@ -257,7 +190,7 @@ describe('admin requests', () => {
       socket.write(`POST /consumers HTTP/1.1\r\n${head}Transfer-Encoding: chunked\r\n\r\n`)
       const bytes = bodyBytesMax * 2
       socket.write(`${bytes.toString(16)}\r\n${'a'.repeat(bytes)}\r\n0\r\n\r\n`)
-      socket.write('GET /apis HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n')
+      socket.write('GET /services HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n')
       const text = (await socket.setEncoding('utf8').toArray()).join('')
       expect(text.match(/HTTP\/1\.1 \d+/g)).to.deep.equal(['HTTP/1.1 413', 'HTTP/1.1 200'])
     })
@@ -265,49 +198,93 @@ describe('admin requests', () => {
     it('serves other requests after a body that ends early', async () => {
       const socket = connect(Number(new URL(admin.origin).port), '127.0.0.1')
       socket.write(
-        'POST /apis HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 99\r\n\r\n{',
+        'POST /services HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 99\r\n\r\n{',
       )
       await nextEvent(socket, 'ready')
       socket.destroy()
-      expect((await admin.get('/apis')).status).to.equal(200)
+      expect((await admin.get('/services')).status).to.equal(200)
+    })
+  })
+
+  describe("parameters of the cluster's endpoints", () => {
+    const remove = (body: string | FormData, type?: string, query = '') =>
+      admin.fetch('DELETE', `/cluster${query}`, { body, headers: type ? { 'content-type': type } : {} })
+    beforeEach(() => {
+      removed = undefined
+    })
+
+    it('rejects a JSON body that is malformed or not an object', async () => {
+      expect((await remove('{"name":', 'application/json')).body).to.deep.equal({
+        message: 'Cannot parse JSON body',
+      })
+      for (const text of ['null', '1', '"a"', 'true', '[]', '[{"name":"a"}]']) {
+        const reply = await remove(text, 'application/json')
+        expect(reply.status, text).to.equal(400)
+        expect(reply.body).to.deep.equal({ message: 'JSON body is not an object' })
+      }
+    })
+
+    it('parses JSON with any media type that clients use for it @slow', async () => {
+      for (const type of [
+        'text/plain',
+        'text/plain;charset=UTF-8',
+        'text/json',
+        'application/merge-patch+json',
+      ]) {
+        await remove(JSON.stringify({ name: type }), type)
+        expect(removed).to.equal(type)
+      }
+    })
+
+    it('parses a multipart body, unless it has too many fields', async () => {
+      const form = new FormData()
+      form.set('name', 'gw-2')
+      await remove(form)
+      expect(removed).to.equal('gw-2')
+      for (let i = 0; i < 100; i++) form.append('a', '1')
+      expect((await remove(form)).body.message).to.include('Too many form fields: 101')
+    })
+
+    it('rejects an unsupported Content-Type, and names it', async () => {
+      const reply = await remove('<a/>', 'text/xml', '?name=gw-2')
+      expect(reply.status).to.equal(415)
+      expect(reply.body.message).to.match(/^Content-Type text\/xml is not supported: use application\/json,/)
+      expect((await remove('', 'text/xml', '?name=gw-2')).status).to.equal(200)
+    })
+
+    it('lets the body override the query string', async () => {
+      await remove('{"name":"b"}', 'application/json', '?name=a')
+      expect(removed).to.equal('b')
+      await remove('name=c', 'application/x-www-form-urlencoded', '?name=a')
+      expect(removed).to.equal('c')
     })
   })
 
   describe('Admin API behind a proxy that terminates TLS', () => {
-    const next = async (headers: Record<string, string>, path = '/consumers?size=1') => {
+    const next = async (headers: Record<string, string>, path = '/cluster/events?size=1') => {
       const sent = request(admin.origin + path, { headers, agent: false }).end()
       const [response] = (await nextEvent(sent, 'response')) as [IncomingMessage]
       return JSON.parse((await response.setEncoding('utf8').toArray()).join('')).next
     }
-    beforeEach(async () => {
-      for (const username of ['a', 'b']) await admin.json('POST', '/consumers', { username })
-    })
 
     it('links to the next page with the scheme and path prefix of the client', async () => {
       const host = 'localhost:8444'
-      expect(await next({ host })).to.match(/^http:\/\/localhost:8444\/consumers\?/)
+      expect(await next({ host })).to.match(/^http:\/\/localhost:8444\/cluster\/events\?/)
       const https = { host, 'x-forwarded-proto': 'https' }
-      expect(await next(https)).to.match(/^https:\/\/localhost:8444\/consumers\?/)
+      expect(await next(https)).to.match(/^https:\/\/localhost:8444\/cluster\/events\?/)
       const below = { ...https, 'x-forwarded-prefix': '/kong-admin/' }
-      expect(await next(below)).to.match(/^https:\/\/localhost:8444\/kong-admin\/consumers\?/)
+      expect(await next(below)).to.match(/^https:\/\/localhost:8444\/kong-admin\/cluster\/events\?/)
       const odd = { host, 'x-forwarded-proto': 'javascript', 'x-forwarded-prefix': '//evil.com' }
-      expect(await next(odd)).to.match(/^http:\/\/localhost:8444\/consumers\?/)
+      expect(await next(odd)).to.match(/^http:\/\/localhost:8444\/cluster\/events\?/)
     })
   })
 
   describe('hostile values', () => {
-    it('rejects NUL and unpaired surrogates, and names the attribute', async () => {
-      const text = 'username contains a character that cannot be stored: NUL or an unpaired surrogate'
-      for (const body of ['{"username":"a\\u0000"}', '{"username":"\\ud800"}']) {
-        const reply = await post('/consumers', body)
-        expect(reply.status).to.equal(400)
-        expect(reply.body).to.deep.equal({ username: text })
-      }
-      expect((await admin.form('POST', '/consumers', 'username=a%00b')).body).to.deep.equal({
-        username: text,
-      })
-      expect((await admin.get('/consumers?username=%00')).status).to.equal(400)
-      expect((await admin.get('/consumers/%00')).status).to.equal(404)
+    it('rejects NUL and unpaired surrogates', async () => {
+      for (const body of ['{"username":"a\\u0000"}', '{"username":"\\ud800"}'])
+        expect((await post('/consumers', body)).status, body).to.equal(400)
+      expect((await admin.form('POST', '/consumers', 'username=a%00b')).status).to.equal(400)
+      expect((await admin.get('/consumers/%00')).status).to.equal(400)
     })
 
     it('rejects a value that is too long for an index', async () => {
@@ -320,34 +297,35 @@ describe('admin requests', () => {
     it('treats members of Object.prototype as unknown fields', async () => {
       const reply = await post('/consumers', '{"username":"a","__proto__":{"custom_id":"x"},"constructor":1}')
       expect(reply.status).to.equal(400)
-      expect(reply.text).to.equal(
-        '{"__proto__":"__proto__ is an unknown field","constructor":"constructor is an unknown field"}\n',
-      )
+      expect(reply.body.message).to.include('(__proto__: unknown field; constructor: unknown field)')
     })
 
     it('rejects numbers beyond the range of JavaScript', async () => {
-      await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
+      await admin.json('POST', '/services', service)
       for (const number of ['1e400', '-1e400', '"1e400"']) {
-        const reply = await post('/apis/a/plugins', `{"name":"rate-limiting","config":{"minute":${number}}}`)
+        const reply = await post(
+          '/services/a/plugins',
+          `{"name":"rate-limiting","config":{"minute":${number}}}`,
+        )
         expect(reply.status).to.equal(400)
-        expect(reply.body).to.deep.equal({ 'config.minute': 'minute is not a number' })
+        expect(reply.body.fields).to.deep.equal({ config: { minute: 'expected a number' } })
       }
-      const large = await post('/apis/a/plugins', '{"name":"rate-limiting","config":{"minute":1e300}}')
+      const large = await post('/services/a/plugins', '{"name":"rate-limiting","config":{"minute":1e300}}')
       expect(large.body.config.minute).to.equal(1e300)
     })
 
     it('stores or rejects a value of any JSON type, without a 500 @slow', async () => {
       const values = ['null', 'true', '0', '-1.5e9', '""', '"x"', '[]', '[[]]', '{}', '{"a":{"b":[null]}}']
-      for (const field of ['id', 'created_at', 'name', 'request_host', 'upstream_url', 'preserve_host']) {
+      for (const field of ['id', 'created_at', 'name', 'port', 'path', 'enabled']) {
         for (const value of values) {
-          const reply = await post('/apis', `{"${field}":${value}}`)
+          const reply = await post('/services', `{"${field}":${value}}`)
           expect(reply.status, `${field} ${value}`).to.equal(400)
         }
       }
-      await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
-      for (const field of ['id', 'name', 'consumer_id', 'config', 'enabled', 'api_id']) {
+      await admin.json('POST', '/services', service)
+      for (const field of ['id', 'name', 'consumer', 'config', 'enabled', 'service']) {
         for (const value of values) {
-          const reply = await post('/apis/a/plugins', `{"name":"key-auth","${field}":${value}}`)
+          const reply = await post('/services/a/plugins', `{"name":"key-auth","${field}":${value}}`)
           expect(reply.status, `${field} ${value}`).to.be.oneOf([201, 400])
           if (reply.status === 201) await admin.delete(`/plugins/${reply.body.id}`)
         }
@@ -357,17 +335,17 @@ describe('admin requests', () => {
 
   describe('concurrent writes', () => {
     it('creates one row from concurrent writes of a unique value, and responds with 409 to the others @slow', async () => {
-      const create = () => admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
+      const create = () => admin.json('POST', '/services', service)
       const replies = await Promise.all(Array.from({ length: 20 }, create))
       const statuses = replies.map(({ status }) => status).sort()
       expect(statuses).to.deep.equal([201, ...Array(19).fill(409)])
-      const taken = { name: "already exists with value 'a'" }
-      for (const { status, body } of replies) if (status === 409) expect(body).to.deep.equal(taken)
+      for (const { status, body } of replies)
+        if (status === 409) expect(body.fields).to.deep.equal({ name: 'a' })
     })
 
-    it('creates one row from concurrent writes of one plugin for one API @slow', async () => {
-      await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
-      const create = () => admin.json('POST', '/apis/a/plugins', { name: 'key-auth' })
+    it('creates one row from concurrent writes of one plugin for one service @slow', async () => {
+      await admin.json('POST', '/services', service)
+      const create = () => admin.json('POST', '/services/a/plugins', { name: 'key-auth' })
       const replies = await Promise.all(Array.from({ length: 10 }, create))
       expect(replies.filter(({ status }) => status === 201)).to.have.length(1)
       expect(replies.filter(({ status }) => status === 409)).to.have.length(9)
@@ -375,17 +353,17 @@ describe('admin requests', () => {
 
     it('accepts concurrent PUTs with the same id @slow', async () => {
       const id = '4d924084-1adb-40a5-c042-63b19db421d1'
-      const put = () => admin.json('PUT', '/consumers', { id, username: 'bob', created_at: 1 })
+      const put = () => admin.json('PUT', `/consumers/${id}`, { username: 'bob', created_at: 1 })
       const replies = await Promise.all(Array.from({ length: 10 }, put))
       const statuses = replies.map(({ status }) => status).sort()
-      expect(statuses).to.deep.equal([...Array(9).fill(200), 201])
+      expect(statuses).to.deep.equal(Array(10).fill(200))
     })
 
     it('keeps all attributes of concurrent changes to one row', async () => {
-      await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
-      const changes = [{ preserve_host: true }, { strip_request_path: true }, { request_path: '/a' }]
-      await Promise.all(changes.map((change) => admin.json('PATCH', '/apis/a', change)))
-      expect((await admin.get('/apis/a')).body).to.include(Object.assign({}, ...changes))
+      await admin.json('POST', '/services', service)
+      const changes = [{ retries: 1 }, { enabled: false }, { path: '/a' }]
+      await Promise.all(changes.map((change) => admin.json('PATCH', '/services/a', change)))
+      expect((await admin.get('/services/a')).body).to.include(Object.assign({}, ...changes))
     })
 
     it('records the actor of each concurrent write', async () => {

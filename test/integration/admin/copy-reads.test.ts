@@ -15,7 +15,6 @@ import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { DatastoreAway } from '../../../src/datastore/postgres/errors.ts'
 import { PostgresRowSearch } from '../../../src/datastore/rows/row-search.ts'
 import type { RowChange } from '../../../src/event-log/event.ts'
-import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { pluginTypes } from '../../../src/node/host/plugins.ts'
 import { openConfiguration } from '../../../src/node/host/stored-configuration.ts'
 import { configurationRequest } from '../../../src/reports/configuration-change.ts'
@@ -41,10 +40,7 @@ describe('reads of the local copy', () => {
   before(async () => {
     test = await testDatabase()
     database = openDatabase(test, patientDatabase)
-    await openConfiguration(database, kong08Plugins, parts).apply(
-      requestOf(JSON.stringify(markedFile())),
-      'test',
-    )
+    await openConfiguration(database, [], parts).apply(requestOf(JSON.stringify(markedFile())), 'test')
     // More rows than a page of the copy has.
     await test.query(`
       insert into gateway_consumers (username, custom_id, tags, created_at)
@@ -82,7 +78,7 @@ describe('reads of the local copy', () => {
     let cutOff: GatewayAdmin
 
     before(async () => {
-      const plugins = pluginTypes(kong08Plugins)
+      const plugins = pluginTypes([])
       admin = await startGatewayAdmin({
         plugins,
         store: node.store,
@@ -246,7 +242,7 @@ describe('reads of the local copy', () => {
     let text: string
     let other: TestDatabase
     let successor: Database
-    const configuration = () => openConfiguration(successor, kong08Plugins, parts)
+    const configuration = () => openConfiguration(successor, [], parts)
 
     before(async () => {
       text = (await exportWholeCopy(folder, await loadConfig())).text

@@ -1,7 +1,7 @@
 // Conditional writes: the client's entity tag (ETag) is compared with the locked row, so a write changes only
 // the version that the client has seen.
 import { expect } from 'chai'
-import { startAdminOnPostgres, type TestAdmin } from '../../support/admin/admin.ts'
+import { startAdminOnPostgres, type TestAdmin } from '../../support/admin/test-admin.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
 
 describe('entity tag', () => {
@@ -10,7 +10,7 @@ describe('entity tag', () => {
     admin = await startAdminOnPostgres()
   })
   after(() => admin.stop())
-  afterEach(() => admin.test.query('delete from consumers'))
+  afterEach(() => admin.test.query('delete from gateway_consumers'))
 
   const send = (method: string, path: string, tag: string, body?: object) =>
     admin.fetch(method, path, {
@@ -49,7 +49,7 @@ describe('entity tag', () => {
     const replacement = { ...body, custom_id: '9' }
     for (const [method, path, input] of [
       ['PATCH', '/consumers/bob', { custom_id: '2' }],
-      ['PUT', '/consumers', replacement],
+      ['PUT', '/consumers/bob', replacement],
       ['DELETE', '/consumers/bob', undefined],
     ] as const) {
       const refused = await send(method, path, stale, input)
@@ -58,12 +58,12 @@ describe('entity tag', () => {
     }
     expect(await events()).to.equal(head)
     const fresh = await tagOf('/consumers/bob')
-    expect((await send('PUT', '/consumers', `${stale}, ${fresh}`, replacement)).status).to.equal(200)
+    expect((await send('PUT', '/consumers/bob', `${stale}, ${fresh}`, replacement)).status).to.equal(200)
     expect((await send('DELETE', '/consumers/bob', '*')).status).to.equal(204)
-    expect((await send('DELETE', '/consumers/bob', '*')).status).to.equal(404)
+    expect((await admin.get('/consumers/bob')).status).to.equal(404)
     // There is nothing that it could match.
     const id = '00000000-0000-4000-8000-000000000000'
-    expect((await send('PUT', '/consumers', '*', { ...replacement, id })).status).to.equal(412)
+    expect((await send('PUT', `/consumers/${id}`, '*', { username: 'eve' })).status).to.equal(412)
   })
 
   it('lets one of several concurrent changes with the same tag succeed', async () => {

@@ -1,4 +1,5 @@
 // Lists and reports that are too large to hold in memory at once.
+
 import { tmpdir } from 'node:os'
 import { expect } from 'chai'
 import { ChangeLog } from '../../../src/admin/history/change-log.ts'
@@ -13,7 +14,6 @@ import { PostgresRowSearch } from '../../../src/datastore/rows/row-search.ts'
 import type { BatchedListing } from '../../../src/datastore/rows/store.ts'
 import { ConfigurationProcesses } from '../../../src/features/config-files/configuration-processes.ts'
 import { gatewayTables } from '../../../src/model/stored.ts'
-import { consumer } from '../../../src/model/tables/consumer.ts'
 import { pluginTypes, shippedParts } from '../../../src/node/host/plugins.ts'
 import { loadPlugins } from '../../../src/plugins/api/plugin-loader.ts'
 import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
@@ -116,19 +116,19 @@ describeWithKeyring('large pages @slow', (keys) => {
   })
 
   it('keep the order and the total of a list by creation time', async () => {
-    await test.query(
-      `insert into consumers (username, created_at) select i, i % 7 from generate_series(1, 21000) i`,
-    )
+    await test.query(`create table notes as
+      select gen_random_uuid() as id, i % 7 as created_at from generate_series(1, 21000) i`)
+    const notes = { name: 'notes', fields: {}, lookups: [] }
     for (const page of [
       { size: 10_400, page: 1 },
       { size: 10_400, page: 2 },
       { size: 10_400, page: 4 },
       { size: 2 ** 31 - 1, page: 1 },
     ]) {
-      const found = await store.batched.list(consumer, {}, page)
+      const found = await store.batched.list(notes, {}, page)
       const batches = await readBatches(found)
       expect(Math.max(...batches.map(({ length }) => length))).to.be.below(2100)
-      expect({ rows: batches.flat(), total: found.total }).to.deep.equal(await store.list(consumer, {}, page))
+      expect({ rows: batches.flat(), total: found.total }).to.deep.equal(await store.list(notes, {}, page))
     }
   })
 

@@ -7,17 +7,14 @@ import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import type { StampedReader } from '../../../src/datastore/rows/store.ts'
 import { Follower } from '../../../src/event-log/follower.ts'
 import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
-import { api } from '../../../src/kong08/entities/api.ts'
-import { jwtSecret } from '../../../src/kong08/plugins/jwt-credential.ts'
-import { keyauthCredential } from '../../../src/kong08/plugins/key-auth-credential.ts'
-import { consumer } from '../../../src/model/tables/consumer.ts'
+import { tableOf } from '../../../src/model/stored.ts'
+import { jwtSecrets } from '../../../src/plugins/shipped/jwt/jwt-secrets.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { insertRow } from '../../support/datastore/single-writes.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
+import { byKey, consumer, credential, route } from '../../support/model/tables.ts'
 import { noKeys } from '../../support/permissive-options.ts'
 import { until } from '../../support/wait.ts'
-
-const byKey = keyauthCredential.lookups[0]
 
 /** Values that Postgres could store under another spelling, and strings with unusual spellings. */
 const oddKeys = ['Case', 'a:b%', 'é', 'e\u0301', '🙂', ' blank ', '', "'", '\\', 'ﬀ', 'x'.repeat(2000)]
@@ -51,8 +48,9 @@ describe('key filter on Postgres', () => {
       },
     }
     catalog = new AgentCatalog({
-      entities: [api, consumer, keyauthCredential, jwtSecret],
-      projected: [api],
+      // Without their lookups, consumers add no keys to the filter.
+      entities: [route, { ...consumer, lookups: [] }, credential, tableOf(jwtSecrets)],
+      projected: [route],
       keyring: noKeys(),
       store: counted,
       follower: {
@@ -79,11 +77,10 @@ describe('key filter on Postgres', () => {
 
   const insertMany = (prefix: string, count: number) =>
     test.query(
-      `insert into keyauth_credentials (consumer_id, key) select $1, $2 || i from generate_series(1, ${count}) i`,
+      `insert into gateway_keyauth_credentials (consumer, key) select $1, $2 || i from generate_series(1, ${count}) i`,
       [consumerId, prefix],
     )
-  const find = async (key: string) =>
-    (await catalog.find(keyauthCredential, byKey, [key])).value as Row | null
+  const find = async (key: string) => (await catalog.find(credential, byKey, [key])).value as Row | null
   const inUse = () => until(() => catalog.filter.inUse)
   const caughtUp = async () => {
     const { position } = await new PostgresEventLog(database).head()
@@ -92,7 +89,7 @@ describe('key filter on Postgres', () => {
 
   it('rejects a flood of unknown keys without a query, and finds every stored key', async () => {
     await insertMany('before ', 1050)
-    for (const key of oddKeys) await insertRow(store, keyauthCredential, { consumer_id: consumerId, key })
+    for (const key of oddKeys) await insertRow(store, credential, { consumer: consumerId, key })
     await follower.start()
     await inUse()
     expect(catalog.filter.keys).to.equal(1050 + oddKeys.length)
@@ -106,12 +103,16 @@ describe('key filter on Postgres', () => {
 
   it('requests the pages of all tables at once, and divides the row limit of a read between them @slow', async () => {
     await insertMany('k ', 120)
-    await test.query(`insert into jwt_secrets (consumer_id, key, secret) values ($1, 'issuer', 's')`, [
+    await test.query(`insert into gateway_jwt_secrets (consumer, key, secret) values ($1, 'issuer', 's')`, [
       consumerId,
     ])
     await follower.start()
     await inUse()
-    expect(pages).to.deep.equal(['keyauth_credentials 50', 'jwt_secrets 50', 'keyauth_credentials 100'])
+    expect(pages).to.deep.equal([
+      'gateway_keyauth_credentials 50',
+      'gateway_jwt_secrets 50',
+      'gateway_keyauth_credentials 100',
+    ])
     expect(catalog.filter.keys).to.equal(121)
   })
 
@@ -122,10 +123,12 @@ describe('key filter on Postgres', () => {
       for (let n = 0; writing; n++) {
         await insertMany(`among ${n} `, 3)
         await test.query(
-          `update keyauth_credentials set key = 'renamed ' || key where key like '%0' and random() < 0.01`,
+          `update gateway_keyauth_credentials set key = 'renamed ' || key where key like '%0' and random() < 0.01`,
         )
-        await test.query(`delete from keyauth_credentials where random() < 0.001`)
-        await test.query(`update keyauth_credentials set id = gen_random_uuid() where random() < 0.001`)
+        await test.query(`delete from gateway_keyauth_credentials where random() < 0.001`)
+        await test.query(
+          `update gateway_keyauth_credentials set id = gen_random_uuid() where random() < 0.001`,
+        )
       }
     }
     const done = writes()
@@ -138,7 +141,7 @@ describe('key filter on Postgres', () => {
     writing = false
     await done
     await caughtUp()
-    const rows = await test.query('select key from keyauth_credentials')
+    const rows = await test.query('select key from gateway_keyauth_credentials')
     expect(catalog.filter).to.include({ inUse: true, keys: rows.length })
     for (const { key } of rows) expect(await find(String(key)), String(key)).to.include({ key })
     expect(finds).to.equal(rows.length)
@@ -150,14 +153,14 @@ describe('key filter on Postgres', () => {
     await insertMany('k ', 250)
     await follower.start()
     await inUse()
-    await test.query('delete from consumers')
+    await test.query('delete from gateway_consumers')
     await caughtUp()
     expect(catalog.filter.keys).to.equal(0)
     expect(await find('k 7')).to.equal(null)
     expect(finds).to.equal(0)
     // As pg_restore does: no trigger fires, and the last step makes every node clear its caches.
     consumerId = String((await insertRow(store, consumer, { username: 'eve' })).row.id)
-    await test.query('alter table keyauth_credentials disable trigger user')
+    await test.query('alter table gateway_keyauth_credentials disable trigger user')
     await insertMany('restored ', 5)
     await test.query(`select append_event('log', 'reset', null, null, 1)`)
     await caughtUp()

@@ -6,7 +6,7 @@ import type { Row } from '../../../src/base/json.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import type { LinkEnd } from '../../../src/catalog/worker-link.ts'
 import { RecordingProjection } from '../../support/catalog/projection.ts'
-import { byApi, byKey, credential, plugin, uuid } from '../../unit/catalog/world.ts'
+import { byKey, byRoute, credential, plugin, uuid } from '../../unit/catalog/world.ts'
 
 export interface Report {
   readonly lookups: number
@@ -28,7 +28,7 @@ const catalog = new WorkerCatalog({
   end,
   clock: systemClock,
   maxBytes: 1_000_000,
-  projections: { apis: projection },
+  projections: { routes: projection },
 })
 
 /** Each row carries the number of the change that made it. */
@@ -53,7 +53,7 @@ for (let turn = 0; Atomics.load(progress, 0) >= 0; turn++) {
   if (turn % 10 === 0) await catalog.view().one(credential, byKey, `none ${turn}`)
 
   const listLeast = Atomics.load(progress, 0)
-  check(listLeast, (await catalog.view().many(plugin, byApi, uuid(1), null)).at(-1))
+  check(listLeast, (await catalog.view().many(plugin, byRoute, uuid(1), null)).at(-1))
 
   const apiLeast = Atomics.load(progress, 0)
   catalog.position()

@@ -9,12 +9,12 @@ import type { Row } from '../../../src/base/json.ts'
 import type { Query } from '../../../src/catalog/keys.ts'
 import { loggedOf } from '../../../src/catalog/local-copy/copied-rows.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
-import { keyauthCredential } from '../../../src/kong08/plugins/key-auth-credential.ts'
 import { gatewayTables } from '../../../src/model/stored.ts'
 import type { Table } from '../../../src/model/tables/define.ts'
 import { CopyNode, shippedTables } from '../../support/catalog/copy-node.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
+import { byKey, credential } from '../../support/model/tables.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { until } from '../../support/wait.ts'
 
@@ -47,11 +47,11 @@ describe('local copy of Postgres', () => {
 
   const addKeys = (count: number) =>
     test.query(`
-      with bob as (insert into consumers (username) values ('bob') returning id)
-      insert into keyauth_credentials (consumer_id, key) select id, 'k' || i from bob, generate_series(1, ${count}) i`)
+      with bob as (insert into gateway_consumers (username) values ('bob') returning id)
+      insert into gateway_keyauth_credentials (consumer, key) select id, 'k' || i from bob, generate_series(1, ${count}) i`)
   const find = (key: string) =>
     node.catalog
-      .find(keyauthCredential, keyauthCredential.lookups[0], [key])
+      .find(credential, byKey, [key])
       .then(({ value }) => (value as Row | null)?.key ?? null, codeOf)
 
   it('returns the same result as Postgres for every shipped lookup, after writes during and after the fill @slow', async () => {
@@ -133,7 +133,7 @@ describe('local copy of Postgres', () => {
     node = new CopyNode(database, folder)
     await node.start()
     await node.filled()
-    await test.query(`delete from keyauth_credentials where key = 'k7'`)
+    await test.query(`delete from gateway_keyauth_credentials where key = 'k7'`)
     await node.catchUp()
     const { applied } = node.catalog
     await node.stop()

@@ -5,7 +5,6 @@ import { LookupBatcher } from '../../../src/catalog/lookup-batcher.ts'
 import { Relations } from '../../../src/catalog/relations.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
-import { plugin } from '../../../src/kong08/entities/plugin.ts'
 import { consumers } from '../../../src/model/entities/consumers.ts'
 import { tableOf } from '../../../src/model/stored.ts'
 import { lookupBy, type Table } from '../../../src/model/tables/define.ts'
@@ -15,6 +14,7 @@ import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { idIn, insertNumbered } from '../../support/datastore/numbered-rows.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
+import { plugin, route } from '../../support/model/tables.ts'
 
 const [owners, keys, acls] = [tableOf(consumers), tableOf(keyauthCredentials), tableOf(aclGroups)]
 const relations = new Relations([owners, keys, acls])
@@ -74,27 +74,13 @@ describe('batched lookups in Postgres', () => {
   })
 
   it('give each lookup the rows that belong to all lists', async () => {
-    await test.query(
-      insertNumbered(
-        'apis',
-        {
-          id: idIn('apis'),
-          name: `'api-' || i`,
-          request_host: `i || '.test'`,
-          upstream_url: `'http://a.test'`,
-        },
-        5,
-      ),
-    )
-    await test.query(
-      insertNumbered(
-        'plugins',
-        { name: `'cors'`, config: `'{}'`, api_id: `nullif(${idIn('apis')}, md5('apis1')::uuid)` },
-        4,
-      ),
-    )
-    const [lookup] = plugin.lookups
-    await expectSameAsAlone((await ids('apis')).map((id) => ({ entity: plugin, lookup, values: [id] })))
+    const protocols = `'[]'`
+    await test.query(insertNumbered(route.name, { id: idIn('routes'), protocols }, 5))
+    const scope = `nullif(${idIn('routes')}, md5('routes1')::uuid)`
+    await test.query(insertNumbered(plugin.name, { name: `'cors'`, protocols, route: scope }, 4))
+    const lookup = { prefix: 'plugins', by: ['route', 'consumer'], many: true, everywhere: true }
+    const entity = { ...plugin, lookups: [lookup] }
+    await expectSameAsAlone((await ids(route.name)).map((id) => ({ entity, lookup, values: [id] })))
   })
 
   it('fail only for the key that Postgres rejects', async () => {

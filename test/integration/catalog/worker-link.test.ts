@@ -6,12 +6,12 @@ import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
 import type { ConsistencyReport } from '../../../src/reports/node-reports.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 import {
-  api,
   create,
   credential,
   makeWorld,
   plugin,
   remove,
+  route,
   rowOf,
   settle,
   uuid,
@@ -58,8 +58,8 @@ async function amongChanges(
       // Sometimes the row is deleted and recreated, so that the key is evicted and must be queried again.
       ...(revision % 10 === 0 ? [remove(credential, credentialRow)] : []),
       create(credential, credentialRow),
-      create(plugin, rowOf(3, { name: 'key-auth', api_id: uuid(1), consumer_id: null, revision })),
-      create(api, rowOf(1, { revision })),
+      create(plugin, rowOf(3, { name: 'key-auth', route_id: uuid(1), consumer_id: null, revision })),
+      create(route, rowOf(1, { revision })),
       create(credential, rowOf(100 + revision, { key: `made ${revision}`, revision })),
     )
   }
@@ -134,13 +134,13 @@ describe('catalog of worker threads', () => {
   it('removes a worker that has exited, and sends its replacement a snapshot', async () => {
     const { datastore, follower, catalog } = makeWorld()
     datastore.commit(
-      create(api, rowOf(1, { revision: 7 })),
+      create(route, rowOf(1, { revision: 7 })),
       create(credential, rowOf(2, { key: 'k', revision: 7 })),
       create(credential, rowOf(3, { key: 'made 7', revision: 7 })),
     )
     await follower.load('start')
     datastore.commit(
-      create(plugin, rowOf(3, { name: 'acl', api_id: uuid(1), consumer_id: null, revision: 7 })),
+      create(plugin, rowOf(3, { name: 'acl', route_id: uuid(1), consumer_id: null, revision: 7 })),
     )
     const shared = new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT)
     const first = await run(catalog, shared, 1)

@@ -36,7 +36,7 @@ describe('Postgres database', () => {
   afterEach(async () => {
     await proxy.stop()
     await Promise.all(opened.splice(0).map((database) => database.stop()))
-    await test.query('delete from consumers')
+    await test.query('delete from gateway_consumers')
   })
 
   after(() => test.drop())
@@ -49,13 +49,13 @@ describe('Postgres database', () => {
 
   function insert(database: Database, username: string) {
     return database.transaction(
-      (trx) => sql`insert into consumers (username) values (${username})`.execute(trx),
+      (trx) => sql`insert into gateway_consumers (username) values (${username})`.execute(trx),
       { actor: null },
     )
   }
 
   async function exists(username: string): Promise<boolean> {
-    return (await test.query('select from consumers where username = $1', [username])).length > 0
+    return (await test.query('select from gateway_consumers where username = $1', [username])).length > 0
   }
 
   async function failure(promise: Promise<unknown>): Promise<Error & { sqlState?: string }> {
@@ -98,7 +98,7 @@ describe('Postgres database', () => {
       database.transaction(
         async (trx) => {
           await test.query(meanwhile)
-          await sql`insert into consumers (username) values (${username})`.execute(trx)
+          await sql`insert into gateway_consumers (username) values (${username})`.execute(trx)
         },
         { actor: { name: 'ann', userId: id, roles: ['admin'] } },
       )
@@ -127,7 +127,7 @@ describe('Postgres database', () => {
     const { stamp } = await open().transaction(
       async (trx) => {
         for (const name of ['x', 'y', 'z'])
-          await sql`insert into consumers (username) values (${name})`.execute(trx)
+          await sql`insert into gateway_consumers (username) values (${name})`.execute(trx)
       },
       { actor: `o'neil \\ "x"` },
     )
@@ -151,7 +151,7 @@ describe('Postgres database', () => {
     const database = open({ poolSize: 1 })
     const work = database.transaction(
       async (trx) => {
-        await sql`insert into consumers (username) values ('never')`.execute(trx)
+        await sql`insert into gateway_consumers (username) values ('never')`.execute(trx)
         throw new Error('changed my mind')
       },
       { actor: null },
@@ -167,7 +167,7 @@ describe('Postgres database', () => {
     const work = database.transaction(
       async (trx) => {
         const first = sql`select pg_sleep(0.05)`.execute(trx)
-        late = failure(sql`insert into consumers (username) values ('late')`.execute(trx))
+        late = failure(sql`insert into gateway_consumers (username) values ('late')`.execute(trx))
         await Promise.race([first, Promise.reject(new Error('gave up'))])
       },
       { actor: null },
@@ -217,7 +217,7 @@ describe('Postgres database', () => {
     await test.query(`
       create function refuse() returns trigger language plpgsql as $$ begin
         raise exception 'no' using errcode = '53100'; end $$;
-      create constraint trigger refuse after insert on consumers
+      create constraint trigger refuse after insert on gateway_consumers
         deferrable initially deferred for each row execute function refuse()`)
     const error = await failure(insert(open(), 'refused'))
     await test.query('drop function refuse cascade')
@@ -229,7 +229,7 @@ describe('Postgres database', () => {
     const database = open({ port: proxy.port })
     const work = database.transaction(
       async (trx) => {
-        await sql`insert into consumers (username) values ('lost')`.execute(trx)
+        await sql`insert into gateway_consumers (username) values ('lost')`.execute(trx)
         proxy.cut()
         await until(() => false || true)
         await new Promise((resolve) => setImmediate(resolve))
@@ -433,16 +433,18 @@ describe('Postgres database', () => {
     const database = open({ queryTimeoutMs: 1000 })
     const slow = await failure(sql`select pg_sleep(5)`.execute(database.primary))
     expect(slow).to.have.property('sqlState', '57014')
-    await test.query(`insert into consumers (username) values ('locked')`)
+    await test.query(`insert into gateway_consumers (username) values ('locked')`)
     const locked = open().transaction(
       async (trx) => {
-        await sql`update consumers set custom_id = '1' where username = 'locked'`.execute(trx)
+        await sql`update gateway_consumers set custom_id = '1' where username = 'locked'`.execute(trx)
         const other = open({ queryTimeoutMs: 1000 })
         // The lock timeout comes first only if the wait begins within 200 ms. A new session loads its
         // catalogs before that.
-        await sql`update consumers set custom_id = '2' where username = 'missing'`.execute(other.primary)
+        await sql`update gateway_consumers set custom_id = '2' where username = 'missing'`.execute(
+          other.primary,
+        )
         return failure(
-          sql`update consumers set custom_id = '2' where username = 'locked'`.execute(other.primary),
+          sql`update gateway_consumers set custom_id = '2' where username = 'locked'`.execute(other.primary),
         )
       },
       { actor: null },

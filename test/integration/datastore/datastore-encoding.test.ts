@@ -1,4 +1,5 @@
 // A database whose encoding lacks characters.
+
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
@@ -6,11 +7,11 @@ import type { LogFields } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
-import { consumer } from '../../../src/model/tables/consumer.ts'
 import { migrateDatastore } from '../../../src/node/host/datastore.ts'
-import { startAdmin, type TestAdmin } from '../../support/admin/admin.ts'
+import { startAdmin, type TestAdmin } from '../../support/admin/test-admin.ts'
 import { dropDatabase, type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
+import { consumer } from '../../support/model/tables.ts'
 import { collect } from '../../support/proxy/gateway.ts'
 
 describe('a database in LATIN1', () => {

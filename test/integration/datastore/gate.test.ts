@@ -48,15 +48,15 @@ describe("the datastore's integrity check (gate)", () => {
     )
   const read = () =>
     describeOutcome(sql`select from gateway_routes where name = ${'a'}`.execute(database.primary))
-  const insert = sql`insert into consumers (username) values ('ann')`
+  const insert = sql`insert into gateway_consumers (username) values ('ann')`
   const write = () => describeOutcome(database.transaction((trx) => insert.execute(trx), { actor: null }))
   const migrate = () => describeOutcome(migrateDatastore(database, [], parts, () => undefined))
 
   const damages = {
-    'drop trigger log_change on consumers': 'it lacks the trigger log_change of consumers',
+    'drop trigger log_change on gateway_consumers': 'it lacks the trigger log_change of gateway_consumers',
     'alter table nodes disable trigger log_change_life': 'it lacks the trigger log_change_life of nodes',
-    'alter table plugins drop constraint plugins_api_id_fkey':
-      'it lacks the foreign key plugins_api_id_fkey of plugins',
+    'alter table gateway_plugins drop constraint gateway_plugins_route_fkey':
+      'it lacks the foreign key gateway_plugins_route_fkey of gateway_plugins',
     'drop table gateway_acls': 'it lacks the table gateway_acls',
     'alter table events rename to former': 'it lacks the table events',
   }
@@ -67,7 +67,7 @@ describe("the datastore's integrity check (gate)", () => {
       await owned.query(statement)
       const refusal = `datastore-away incomplete: the database is half restored: ${detail}`
       expect([await write(), await read()]).to.deep.equal([refusal, refusal])
-      expect(await owned.query('select from consumers')).to.deep.equal([])
+      expect(await owned.query('select from gateway_consumers')).to.deep.equal([])
     })
   }
 
@@ -79,7 +79,7 @@ describe("the datastore's integrity check (gate)", () => {
 
   it('notices a missing trigger without any write @slow', async () => {
     expect(await read()).to.equal('done')
-    await owned.query('drop trigger log_change on consumers')
+    await owned.query('drop trigger log_change on gateway_consumers')
     await until(async () => (await read()).includes('incomplete'))
   })
 
@@ -87,13 +87,13 @@ describe("the datastore's integrity check (gate)", () => {
     const writing = database.transaction(
       async (trx) => {
         await sql`select`.execute(trx)
-        await owned.query('alter table consumers disable trigger log_change')
+        await owned.query('alter table gateway_consumers disable trigger log_change')
         await insert.execute(trx)
       },
       { actor: null },
     )
     expect(await describeOutcome(writing)).to.include('datastore-away incomplete')
-    expect(await owned.query('select from consumers')).to.deep.equal([])
+    expect(await owned.query('select from gateway_consumers')).to.deep.equal([])
   })
 
   describe('concurrently with a session that locks one table after another, as a restore does', () => {
@@ -114,7 +114,7 @@ describe("the datastore's integrity check (gate)", () => {
 
     for (const [name, act] of Object.entries({ read, write })) {
       it(`lets a ${name} yield its locks, and succeed afterwards @slow`, async () => {
-        await restore.query('begin; lock table gateway_routes, consumers')
+        await restore.query('begin; lock table gateway_routes, gateway_consumers')
         const outcome = act()
         // Postgres looks for a deadlock once, after a second of waiting. So only the restore would find this
         // one.
@@ -130,21 +130,21 @@ describe("the datastore's integrity check (gate)", () => {
       await database.transaction(
         async (trx) => {
           await sql`select ${'first'}::text`.execute(trx)
-          restored = restore.query('begin; lock table consumers, events; commit')
+          restored = restore.query('begin; lock table gateway_consumers, events; commit')
           await until(() => isWaiting('AccessExclusiveLock'))
           await insert.execute(trx)
         },
         { actor: null },
       )
       await restored
-      expect(await owned.query('select from consumers')).to.have.length(1)
+      expect(await owned.query('select from gateway_consumers')).to.have.length(1)
     })
   })
 
   it('admits statements again when the missing part is restored, and requests one reload @slow', async () => {
-    await owned.query('alter table consumers disable trigger log_change')
+    await owned.query('alter table gateway_consumers disable trigger log_change')
     expect(await write()).to.include('incomplete')
-    await owned.query('alter table consumers enable trigger log_change')
+    await owned.query('alter table gateway_consumers enable trigger log_change')
     expect([await write(), await read(), mended]).to.deep.equal(['done', 'done', 1])
   })
 
@@ -152,7 +152,7 @@ describe("the datastore's integrity check (gate)", () => {
     expect(await read()).to.equal('done')
     await owned.query(`
       create function audit() returns trigger language plpgsql as 'begin return null; end';
-      create trigger audit after insert on consumers execute function audit()`)
+      create trigger audit after insert on gateway_consumers execute function audit()`)
     expect(await write()).to.equal('done')
     await owned.query('drop function audit cascade; drop table keyauth_credentials')
     expect([await read(), mended]).to.deep.equal(['done', 0])
@@ -231,12 +231,10 @@ describe("the datastore's integrity check (gate)", () => {
       expect(await read()).to.equal('done')
     })
 
-    it("accepts another cluster's datastore only once that has an API or a route @slow", async () => {
-      await owned.query(`insert into consumers (username) values ('bob')`)
+    it("accepts another cluster's datastore only once that has a route @slow", async () => {
+      await owned.query(`insert into gateway_consumers (username) values ('bob')`)
       expect(await read()).to.include('datastore-away other-cluster')
-      await owned.query(
-        `insert into apis (name, request_path, upstream_url) values ('a', '/a', 'http://127.0.0.1')`,
-      )
+      await owned.query(`insert into gateway_routes (name, protocols) values ('a', '["http"]')`)
       expect(await read()).to.equal('done')
     })
 

@@ -22,7 +22,6 @@ import { migrateUp } from '../../../src/datastore/postgres/migrate.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import { PostgresRowSearch } from '../../../src/datastore/rows/row-search.ts'
 import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
-import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { gatewayTables } from '../../../src/model/stored.ts'
 import { lookupBy, type Table } from '../../../src/model/tables/define.ts'
 import { migrateDatastore, migrationModules } from '../../../src/node/host/datastore.ts'
@@ -47,7 +46,7 @@ describe('a store with a keyring', () => {
   let store: PostgresStore
 
   const activate = (keyId: string | null) =>
-    activateKey(database.options, { keyId, columns: sealedColumnsOf(kong08Plugins), actor: 'test' })
+    activateKey(database.options, { keyId, columns: sealedColumnsOf([]), actor: 'test' })
   const insert = (key: string) => store.write('test', (rows) => rows.insert(keys, { consumer, key }))
   const addConsumer = (username: string) =>
     store.write('test', (rows) => rows.insert(gatewayTables.consumers, { username }))
@@ -64,7 +63,7 @@ describe('a store with a keyring', () => {
   beforeEach(async () => {
     test = await testDatabase()
     database = openDatabase(test, { ...patientDatabase, keyringKeys: [first.text, second.text] })
-    await migrateUp(database.primary, migrationModules(kong08Plugins), systemClock)
+    await migrateUp(database.primary, migrationModules([]), systemClock)
     store = new PostgresStore(database)
     await store.write('test', (rows) =>
       rows.insert(gatewayTables.consumers, { id: consumer, username: 'mira' }),
@@ -140,7 +139,7 @@ describe('a store with a keyring', () => {
 
   it('reports the progress of an activation, from no row to all @slow', async () => {
     await insert('other')
-    const columns = sealedColumnsOf(kong08Plugins)
+    const columns = sealedColumnsOf([])
     const rows = await countSealedRows(database, columns)
     const reports: ActivationProgress[] = []
     const request = { keyId: first.id, columns, actor: 'test' }
@@ -231,7 +230,7 @@ describe('a store with a keyring', () => {
     const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
     const lines: string[] = []
     for (const target of [fresh, fresh, database])
-      await migrateDatastore(target, kong08Plugins, services, (line) => lines.push(line))
+      await migrateDatastore(target, [], services, (line) => lines.push(line))
     expect(lines.filter((line) => line.includes(first.id))).to.have.length(1)
   })
 
@@ -240,7 +239,7 @@ describe('a store with a keyring', () => {
     const empty = releases.adopt(await testDatabase(), (made) => made.drop())
     const fresh = releases.adopt(await openWithKeys(empty, [first.text, second.text]), (made) => made.stop())
     const keyAfterImport = async (target: Database) => {
-      await prepareKeyring(target, sealedColumnsOf(kong08Plugins), second.id)
+      await prepareKeyring(target, sealedColumnsOf([]), second.id)
       return (await readKeyring(target)).active
     }
     expect(await keyAfterImport(fresh)).to.equal(second.id)
@@ -329,7 +328,7 @@ describe('a store with a keyring', () => {
     await store.write('test', (rows) => rows.insert(gatewayTables.plugins, plugin))
     const writer = new pg.Client({ ...test })
     await writer.connect()
-    await writer.query('begin; delete from oauth2_tokens')
+    await writer.query('begin; delete from gateway_sessions')
     const activated = activate(first.id)
     await untilWaiting(1, 'relation')
     const { rows } = await writer.query(

@@ -15,9 +15,6 @@ import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import { relatedRowsMax } from '../../../src/datastore/rows/related-rows.ts'
 import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
 import { createCredentialTable, credentialFields, defineEntity, definePlugin } from '../../../src/index.ts'
-import { acl } from '../../../src/kong08/plugins/acl.ts'
-import { keyAuth } from '../../../src/kong08/plugins/key-auth.ts'
-import { oauth2 } from '../../../src/kong08/plugins/oauth2.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
 import { uncheckedCapabilities as capabilities } from '../../../src/model/row-needs.ts'
 import { gatewayTables } from '../../../src/model/stored.ts'
@@ -47,7 +44,7 @@ const badges = definePlugin({
 })
 
 describe('round trips to Postgres', () => {
-  const plugins = [keyAuth, acl, oauth2, badges]
+  const plugins = [badges]
   let test: TestDatabase
   let relay: TcpProxy
   let database: Database
@@ -173,16 +170,24 @@ describe('round trips to Postgres', () => {
       expect(await countLookups(['badges', 'b-1'], ...ofCaller(id))).to.equal(1)
     })
 
-    it("total one for a token of Kong 0.8's APIs, with its application and the application's consumer", async () => {
-      const id = await insert('consumers', { username: 'cy' })
-      await insert('acls', { consumer_id: id, group: 'staff' })
-      const application = { consumer_id: id, name: 'app', client_id: 'app', client_secret: 'secret' }
-      const client = await insert('oauth2_credentials', { ...application, redirect_uri: '{http://app.test}' })
-      await insert('oauth2_tokens', { credential_id: client, access_token: 't-1', expires_in: '0' })
+    it("total one for a token, with its application and the application's consumer", async () => {
+      const consumer = await insertCaller('cy')
+      const application = {
+        consumer,
+        name: 'app',
+        client_id: 'app',
+        client_type: 'public',
+        hash_secret: 'false',
+      }
+      const credential = await insert('gateway_oauth2_credentials', application)
+      await insert('gateway_oauth2_tokens', { credential, access_token: 't-1', expires_in: '0' })
       await catalog.load('test')
-      const ofConsumer = ['consumers', 'consumer_plugins', 'acls'].map((prefix) => [prefix, id] as const)
       expect(
-        await countLookups(['oauth2_token', 't-1'], ['oauth2_credentials_by_id', client], ...ofConsumer),
+        await countLookups(
+          ['gateway_oauth2_tokens_access_token', 't-1'],
+          ['gateway_oauth2_credentials_id', credential],
+          ...ofCaller(consumer),
+        ),
       ).to.equal(1)
     })
 

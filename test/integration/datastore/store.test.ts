@@ -5,10 +5,6 @@ import type { Row } from '../../../src/base/json.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
-import { api } from '../../../src/kong08/entities/api.ts'
-import { plugin } from '../../../src/kong08/entities/plugin.ts'
-import { consumer } from '../../../src/model/tables/consumer.ts'
-import type { Lookup } from '../../../src/model/tables/define.ts'
 import { describeWithKeyring, openWithKeys, variantKeys } from '../../support/datastore/keyring-variants.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { readAll } from '../../support/datastore/read-all.ts'
@@ -21,6 +17,7 @@ import {
 } from '../../support/datastore/single-writes.ts'
 import { gatewayStoreSuite, storeSuite } from '../../support/datastore/store-suite.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
+import { byId, consumer, plugin as projectedPlugin, service } from '../../support/model/tables.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { until } from '../../support/wait.ts'
 
@@ -42,6 +39,9 @@ for (const suite of [storeSuite, gatewayStoreSuite])
     return { store: new PostgresStore(database), stop: () => database.stop().then(() => test.drop()) }
   })
 
+/** A scan of this table reads all its rows, also those of consumers. */
+const plugin = { ...projectedPlugin, whole: true } as const
+
 describeWithKeyring('Postgres store', (keys) => {
   let test: TestDatabase
   let database: Database
@@ -54,8 +54,8 @@ describeWithKeyring('Postgres store', (keys) => {
   })
 
   afterEach(async () => {
-    await test.query('delete from apis')
-    await test.query('delete from consumers')
+    await test.query('delete from gateway_services')
+    await test.query('delete from gateway_consumers')
   })
 
   after(async () => {
@@ -64,11 +64,11 @@ describeWithKeyring('Postgres store', (keys) => {
   })
 
   const unknownId = '00000000-0000-4000-8000-000000000000'
-  const byId = consumer.lookups[0] as Lookup
-  const byApi = plugin.lookups[0] as Lookup
+  const byService = { prefix: 'plugins', by: ['service', 'consumer'], many: true, everywhere: true }
 
-  const addApi = (fields: Row = {}) =>
-    insertRow(store, api, { name: 'a', request_path: '/a', upstream_url: 'http://up', ...fields })
+  const addService = (fields: Row = {}) =>
+    insertRow(store, service, { name: 'a', protocol: 'http', host: 'up', port: 80, ...fields })
+  const addPlugin = (fields: Row) => insertRow(store, plugin, { protocols: [], ...fields })
   const addConsumer = (fields: Row) => insertRow(store, consumer, fields)
 
   async function failure(
@@ -81,16 +81,16 @@ describeWithKeyring('Postgres store', (keys) => {
   }
 
   it('fills in the table’s defaults, and reads back the row that it returned', async () => {
-    const { row, operation } = await addApi()
+    const { row, operation } = await addService()
     expect(operation).to.equal('create')
-    expect(row).to.include({ name: 'a', request_host: null, strip_request_path: false, preserve_host: false })
+    expect(row).to.include({ name: 'a', path: null, enabled: true })
     expect(row.id).to.match(/^[0-9a-f-]{36}$/)
-    expect(Number(row.created_at) % 1000).to.equal(0)
-    expect(await store.read(api, { id: row.id as string })).to.deep.equal(row)
+    expect(row.created_at).to.be.closeTo(Date.now() / 1000, 600)
+    expect(await store.read(service, { id: row.id as string })).to.deep.equal(row)
   })
 
   it('preserves lists, tables, numbers and strings of a configuration', async () => {
-    const { row: owner } = await addApi()
+    const { row: owner } = await addService()
     const config = {
       list: ['a', 'b,"c"', ''],
       empty: [],
@@ -98,9 +98,9 @@ describeWithKeyring('Postgres store', (keys) => {
       text: '{"not":"parsed"} \\ \u00e9 \u2028 𝄞',
       big: 9007199254740991,
     }
-    const { row } = await insertRow(store, plugin, { api_id: owner.id as string, name: 'p', config })
+    const { row } = await addPlugin({ service: owner.id as string, name: 'p', config })
     expect(row.config).to.deep.equal(config)
-    const found = await store.find(plugin, byApi, [[owner.id as string, null]], 'primary')
+    const found = await store.find(plugin, byService, [[owner.id as string, null]], 'primary')
     expect(found.value).to.deep.equal([row])
   })
 
@@ -119,30 +119,30 @@ describeWithKeyring('Postgres store', (keys) => {
   })
 
   it('passes the locked row to the caller, whose error prevents its removal', async () => {
-    const { row } = await addApi()
+    const { row } = await addService()
     const seen: unknown[] = []
     const refuse = (current: Row) => {
       seen.push(current)
       throw new Error('not this one')
     }
     await store
-      .write(null, (rows) => rows.remove(api, { name: 'a' }, refuse))
+      .write(null, (rows) => rows.remove(service, { name: 'a' }, refuse))
       .then(
         () => expect.fail('expected a refusal'),
         (error) => expect(error.message).to.equal('not this one'),
       )
     expect(seen).to.deep.equal([row])
-    expect(await store.count(api)).to.equal(1)
+    expect(await store.count(service)).to.equal(1)
   })
 
-  it('returns the position of the last cascaded event when an API is deleted', async () => {
-    const { row } = await addApi()
-    for (const name of ['p', 'q']) await insertRow(store, plugin, { api_id: row.id as string, name })
-    const removed = await removeRow(store, api, { name: 'a' })
+  it('returns the position of the last cascaded event when a service is deleted', async () => {
+    const { row } = await addService()
+    for (const name of ['p', 'q']) await addPlugin({ service: row.id as string, name })
+    const removed = await removeRow(store, service, { name: 'a' })
     expect(removed).to.deep.include({ row, operation: 'delete' })
     expect(removed?.stamp).to.deep.equal(await new PostgresEventLog(database).head())
     expect(await store.count(plugin)).to.equal(0)
-    expect(await removeRow(store, api, { name: 'a' })).to.equal(null)
+    expect(await removeRow(store, service, { name: 'a' })).to.equal(null)
   })
 
   it('sends two messages to insert a row, and three to change, delete or replace one', async () => {
@@ -172,68 +172,57 @@ describeWithKeyring('Postgres store', (keys) => {
   })
 
   describe('store update', () => {
-    it('replaces all columns but id and created_at, and resets missing ones to their defaults', async () => {
-      const { row } = await addApi({ request_host: 'a.com', preserve_host: true })
-      const updated = await updateRow(store, api, { id: row.id as string }, () => ({
+    it('replaces all columns but id, and resets missing ones to their defaults', async () => {
+      const { row } = await addService({ path: '/a', enabled: false })
+      const given = { created_at: 1, updated_at: 2, name: null, protocol: 'https', host: 'b', port: 443 }
+      const updated = await updateRow(store, service, { id: row.id as string }, () => ({
         id: unknownId,
-        created_at: 1,
-        request_path: '/b',
-        upstream_url: 'http://b',
-        name: null,
+        ...given,
       }))
-      expect(updated?.row).to.deep.equal({
-        id: row.id,
-        created_at: row.created_at,
-        name: null,
-        request_host: null,
-        request_path: '/b',
-        strip_request_path: false,
-        upstream_url: 'http://b',
-        preserve_host: false,
-      })
+      expect(updated?.row).to.deep.equal({ ...row, ...given, path: null, enabled: true })
       expect(updated?.operation).to.equal('update')
     })
 
     it('writes a row without changes, and its event', async () => {
-      const created = await addApi()
-      const updated = await updateRow(store, api, { name: 'a' }, (current) => current)
+      const created = await addService()
+      const updated = await updateRow(store, service, { name: 'a' }, (current) => current)
       expect(updated?.row).to.deep.equal(created.row)
       expect(updated?.stamp.position).to.equal(created.stamp.position + 1)
     })
 
     it('returns null for an unknown row, and rolls back if the callback throws', async () => {
-      expect(await updateRow(store, api, { name: 'nobody' }, (current) => current)).to.equal(null)
-      await addApi()
+      expect(await updateRow(store, service, { name: 'nobody' }, (current) => current)).to.equal(null)
+      await addService()
       const refuse = () => {
         throw new Error('not like this')
       }
-      expect((await failure(updateRow(store, api, { name: 'a' }, refuse))).message).to.equal('not like this')
+      expect((await failure(updateRow(store, service, { name: 'a' }, refuse))).message).to.equal(
+        'not like this',
+      )
     })
 
     it('applies concurrent updates one after the other @slow', async () => {
-      await addApi({ upstream_url: 'http://up/' })
-      const append = (current: Row) => ({ ...current, upstream_url: `${current.upstream_url}x` })
-      await Promise.all(Array.from({ length: 20 }, () => updateRow(store, api, { name: 'a' }, append)))
-      expect((await store.read(api, { name: 'a' }))?.upstream_url).to.equal(`http://up/${'x'.repeat(20)}`)
+      await addService({ path: '/' })
+      const append = (current: Row) => ({ ...current, path: `${current.path}x` })
+      await Promise.all(Array.from({ length: 20 }, () => updateRow(store, service, { name: 'a' }, append)))
+      expect((await store.read(service, { name: 'a' }))?.path).to.equal(`/${'x'.repeat(20)}`)
     })
   })
 
   describe('store constraints', () => {
     it('reports attribute and value of a duplicate', async () => {
-      await addApi({ request_host: 'Taken.com' })
-      const { row: other } = await addApi({ name: 'b', request_path: '/b' })
+      await addService()
+      const { row: other } = await addService({ name: 'b' })
       for (const [attribute, value] of [
         ['name', 'a'],
-        ['request_path', '/a'],
-        ['request_host', 'taken.COM'],
         ['id', other.id],
       ] as const) {
-        const fields = { name: 'n', request_path: '/n', [attribute]: value as string }
-        const error = await failure(addApi(fields))
+        const fields = { name: 'n', [attribute]: value as string }
+        const error = await failure(addService(fields))
         expect(codeOf(error)).to.equal('already-exists')
         expect(error).to.deep.include({ attribute, value, message: `already exists with value '${value}'` })
       }
-      const change = updateRow(store, api, { name: 'b' }, (current) => ({ ...current, name: 'a' }))
+      const change = updateRow(store, service, { name: 'b' }, (current) => ({ ...current, name: 'a' }))
       expect(await failure(change)).to.deep.include({ attribute: 'name', value: 'a' })
       await addConsumer({ username: 'bob', custom_id: '1' })
       expect(await failure(addConsumer({ username: 'al', custom_id: '1' }))).to.include({
@@ -242,32 +231,32 @@ describeWithKeyring('Postgres store', (keys) => {
     })
 
     it('reports the attribute of a missing reference', async () => {
-      const { row } = await addApi()
-      const add = (fields: Row) => insertRow(store, plugin, { name: 'p', ...fields })
-      const noApi = await failure(add({ api_id: unknownId }))
-      expect(codeOf(noApi)).to.equal('does-not-exist')
-      expect(noApi).to.include({ attribute: 'api_id', value: unknownId })
-      expect(noApi.message).to.equal(`does not exist with value '${unknownId}'`)
-      const noConsumer = await failure(add({ api_id: row.id as string, consumer_id: unknownId }))
-      expect(noConsumer).to.include({ attribute: 'consumer_id' })
+      const { row } = await addService()
+      const add = (fields: Row) => addPlugin({ name: 'p', ...fields })
+      const noService = await failure(add({ service: unknownId }))
+      expect(codeOf(noService)).to.equal('does-not-exist')
+      expect(noService).to.include({ attribute: 'service', value: unknownId })
+      expect(noService.message).to.equal(`does not exist with value '${unknownId}'`)
+      const noConsumer = await failure(add({ service: row.id as string, consumer: unknownId }))
+      expect(noConsumer).to.include({ attribute: 'consumer' })
     })
 
-    it('rejects the same plugin twice for one API and consumer, also without a consumer and concurrently', async () => {
-      const { row } = await addApi()
-      const add = () => insertRow(store, plugin, { api_id: row.id as string, name: 'p' })
+    it('rejects the same plugin twice for one service and consumer, also without a consumer and concurrently', async () => {
+      const { row } = await addService()
+      const add = () => addPlugin({ service: row.id as string, name: 'p' })
       const results = await Promise.allSettled([add(), add(), add()])
       const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []))
       expect(errors).to.have.length(2)
       for (const error of errors) {
         expect(codeOf(error)).to.equal('already-exists')
-        expect(error).to.include({ attribute: undefined, message: 'Plugin configuration already exists' })
+        expect(error).to.include({ attribute: undefined, message: 'already exists' })
       }
     })
 
     it("reports Postgres' own message for an error without an attribute", async () => {
-      const neither = await failure(addApi({ request_path: null }))
-      expect(neither).to.include({ code: 'datastore-error', sqlState: '23514' })
-      const malformed = await failure(store.read(api, { id: 'nonsense' }))
+      const hostless = await failure(addService({ host: null }))
+      expect(hostless).to.include({ code: 'datastore-error', sqlState: '23502' })
+      const malformed = await failure(store.read(service, { id: 'nonsense' }))
       expect(malformed).to.include({ code: 'datastore-error', sqlState: '22P02' })
       expect(malformed.message).to.match(
         /^the database refused: invalid input syntax for type uuid: "nonsense"/,
@@ -306,13 +295,13 @@ describeWithKeyring('Postgres store', (keys) => {
     })
 
     it('counts rows and distinct values', async () => {
-      const { row } = await addApi()
+      const { row } = await addService()
       const { row: someone } = await addConsumer({ username: 'someone' })
-      for (const name of ['b', 'a', 'B']) await insertRow(store, plugin, { api_id: row.id as string, name })
-      await insertRow(store, plugin, {
-        api_id: row.id as string,
+      for (const name of ['b', 'a', 'B']) await addPlugin({ service: row.id as string, name })
+      await addPlugin({
+        service: row.id as string,
         name: 'a',
-        consumer_id: someone.id as string,
+        consumer: someone.id as string,
       })
       expect(await store.count(plugin)).to.equal(4)
       expect(await store.distinct(plugin, 'name')).to.deep.equal(['B', 'a', 'b'])
@@ -324,20 +313,20 @@ describeWithKeyring('Postgres store', (keys) => {
       const { stamp } = await addConsumer({ username: 'a' })
       const nobody = await store.find(consumer, byId, [[unknownId]], 'primary')
       expect(nobody).to.deep.equal({ value: [], stamp })
-      expect(await readAll(store, api)).to.deep.equal({ value: [], stamp })
+      expect(await readAll(store, service)).to.deep.equal({ value: [], stamp })
     })
 
     it('reads a whole table from one snapshot, however many pages it has @slow', async () => {
-      await test.query(`insert into apis (name, request_path, upstream_url)
-        select 'api ' || n, '/' || n, 'http://up' from generate_series(1, 1000) n`)
-      const { row, stamp } = await addApi()
+      await test.query(`insert into gateway_services (name, protocol, host, port)
+        select 'service ' || n, 'http', 'up', 80 from generate_series(1, 1000) n`)
+      const { row, stamp } = await addService()
       const pages: (readonly Row[])[] = []
       const changes: Promise<unknown>[] = []
-      const read = await store.scan([api], (_, rows) => {
+      const read = await store.scan([service], (_, rows) => {
         pages.push(rows)
-        const upstream_url = `http://changed/${pages.length}`
-        changes.push(updateRow(store, api, { id: row.id as string }, (old) => ({ ...old, upstream_url })))
-        changes.push(addApi({ name: `new ${pages.length}`, request_path: `/new/${pages.length}` }))
+        const path = `/${pages.length}`
+        changes.push(updateRow(store, service, { id: row.id as string }, (old) => ({ ...old, path })))
+        changes.push(addService({ name: `new ${pages.length}` }))
       })
       await Promise.all(changes)
       expect(read).to.deep.equal({ value: 1001, stamp })
@@ -345,45 +334,50 @@ describeWithKeyring('Postgres store', (keys) => {
       const rows = pages.flat()
       expect(new Set(rows.map(({ id }) => id)).size).to.equal(1001)
       expect(rows.find(({ id }) => id === row.id)).to.deep.equal(row)
-      expect((await readAll(store, api)).value).to.have.length(1007)
+      expect((await readAll(store, service)).value).to.have.length(1007)
     })
 
     it('scans large rows a megabyte at a time, also after thousands of small ones @slow', async () => {
-      const { row } = await addApi()
-      await test.query(`insert into plugins (api_id, name, config)
-        select '${row.id}', 'p' || n, jsonb_build_object('body', (
+      const { row } = await addService()
+      await test.query(`insert into gateway_plugins (service, name, protocols, config)
+        select '${row.id}', 'p' || n, '[]', jsonb_build_object('body', (
           select string_agg(md5(n % 20 || ' ' || i), '')
           from generate_series(1, case when n > 3980 and n % 2 = 0 then 3000 else 1 end) i))
         from generate_series(1, 4060) n`)
       const pages: (readonly Row[])[] = []
-      await store.scan([api, plugin, consumer], ({ name }, rows) => name === plugin.name && pages.push(rows))
+      await store.scan(
+        [service, plugin, consumer],
+        ({ name }, rows) => name === plugin.name && pages.push(rows),
+      )
       const rows = pages.flat().sort((a, b) => (String(a.id) < String(b.id) ? -1 : 1))
       const { value: uncut } = await store.page(plugin, { after: null, size: 5000 })
       // Later tests count the round trips for a table without large values.
-      await test.query('delete from plugins')
-      await test.query('vacuum full plugins')
+      await test.query('delete from gateway_plugins')
+      await test.query('vacuum full gateway_plugins')
       expect(JSON.stringify(rows) === JSON.stringify(uncut), 'the same rows').to.equal(true)
       expect(Math.max(...pages.map((page) => JSON.stringify(page).length))).to.be.below(1.2 * 2 ** 20)
       expect(new Set(rows.map(({ config }) => config)).size, 'shared values').to.equal(30)
     })
 
     it('reads several tables and their stamp from one snapshot', async () => {
-      await addApi()
+      await addService()
       const { row, stamp } = await addConsumer({ username: 'before' })
       const { host, port, user, password, database: name } = test
       const other = new pg.Client({ host, port, user, password, database: name })
       await other.connect()
       try {
         // The lock delays the read of the second table until this transaction is committed.
-        await other.query('begin; lock table consumers in access exclusive mode')
-        await other.query("insert into consumers (username) values ('after')")
+        await other.query('begin; lock table gateway_consumers in access exclusive mode')
+        await other.query("insert into gateway_consumers (username) values ('after')")
         const read: (readonly [string, readonly Row[]])[] = []
-        const scanned = store.scan([api, consumer, plugin], (entity, rows) => read.push([entity.name, rows]))
-        const waiting = `select from pg_locks where not granted and relation = 'consumers'::regclass`
+        const scanned = store.scan([service, consumer, plugin], (entity, rows) =>
+          read.push([entity.name, rows]),
+        )
+        const waiting = `select from pg_locks where not granted and relation = 'gateway_consumers'::regclass`
         await until(async () => (await test.query(waiting)).length > 0)
         await other.query('commit')
         expect(await scanned).to.deep.equal({ value: 2, stamp })
-        expect(read.map(([entity]) => entity)).to.deep.equal(['apis', 'consumers'])
+        expect(read.map(([entity]) => entity)).to.deep.equal(['gateway_services', 'gateway_consumers'])
         expect(read[1]?.[1]).to.deep.equal([row])
         expect((await readAll(store, consumer)).value).to.have.length(2)
       } finally {
@@ -396,18 +390,22 @@ describeWithKeyring('Postgres store', (keys) => {
       const far = openDatabase(test, { port: proxy.port })
       const pages: string[] = []
       const scan = () =>
-        new PostgresStore(far).scan([api, consumer, plugin], ({ name }, rows) =>
+        new PostgresStore(far).scan([service, consumer, plugin], ({ name }, rows) =>
           pages.push(`${name} ${rows.length}`),
         )
       try {
         await scan()
-        await test.query(`insert into consumers (username) values ('one')`)
+        await test.query(`insert into gateway_consumers (username) values ('one')`)
         expect(await proxy.countRoundTrips(scan)).to.equal(3)
-        await test.query(`insert into apis (name, request_path, upstream_url)
-          select 'api ' || n, '/' || n, 'http://up' from generate_series(1, 1500) n`)
+        await test.query(`insert into gateway_services (name, protocol, host, port)
+          select 'service ' || n, 'http', 'up', 80 from generate_series(1, 1500) n`)
         pages.length = 0
         expect(await proxy.countRoundTrips(scan)).to.equal(4)
-        expect(pages).to.deep.equal([...Array(7).fill('apis 200'), 'apis 100', 'consumers 1'])
+        expect(pages).to.deep.equal([
+          ...Array(7).fill('gateway_services 200'),
+          'gateway_services 100',
+          'gateway_consumers 1',
+        ])
       } finally {
         await far.stop()
         await proxy.stop()
@@ -415,15 +413,15 @@ describeWithKeyring('Postgres store', (keys) => {
     })
 
     it('reads the pages that are requested together on one connection, each with its own rows', async () => {
-      await test.query(`insert into consumers (username) values ('a'), ('b'), ('c')`)
-      const { row, stamp } = await addApi()
-      const [first, ...later] = await test.query('select id from consumers order by id')
+      await test.query(`insert into gateway_consumers (username) values ('a'), ('b'), ('c')`)
+      const { row, stamp } = await addService()
+      const [first, ...later] = await test.query('select id from gateway_consumers order by id')
       const fresh = openDatabase(test, { keyringKeys: keys })
       const paged = new PostgresStore(fresh)
       const pages = await Promise.all([
         paged.page(consumer, { columns: ['id'], after: null, size: 1 }),
         paged.page(plugin, { after: null, size: 5 }),
-        paged.page(api, { after: null, size: 5 }),
+        paged.page(service, { after: null, size: 5 }),
         paged.page(consumer, { columns: ['id'], after: first.id, size: 5 }),
       ])
       const { primary } = fresh.pools()
@@ -449,69 +447,67 @@ describeWithKeyring('Postgres store', (keys) => {
 
     it('reads only the rows of a table that every worker preloads', async () => {
       const { row } = await addConsumer({ username: 'a' })
-      const { row: general } = await insertRow(store, plugin, { name: 'p' })
-      await insertRow(store, plugin, { name: 'p', consumer_id: row.id as string })
-      const found = await readAll(store, { ...plugin, whole: { unset: 'consumer_id' } })
+      const { row: general } = await addPlugin({ name: 'p' })
+      await addPlugin({ name: 'p', consumer: row.id as string })
+      const found = await readAll(store, projectedPlugin)
       expect(found.value).to.deep.equal([general])
-      await test.query('delete from plugins')
+      await test.query('delete from gateway_plugins')
     })
 
     it('fails a table read completely if one page fails, and frees its connection', async () => {
-      await test.query(`insert into apis (name, request_path, upstream_url)
-        select 'api ' || n, '/' || n, 'http://up' from generate_series(1, 300) n`)
-      const broken = store.scan([api], () => {
+      await test.query(`insert into gateway_services (name, protocol, host, port)
+        select 'service ' || n, 'http', 'up', 80 from generate_series(1, 300) n`)
+      const broken = store.scan([service], () => {
         throw new Error('no room')
       })
       expect((await failure(broken)).message).to.equal('no room')
       expect(database.pools().primary?.inUse).to.equal(0)
-      expect((await readAll(store, api)).value).to.have.length(300)
+      expect((await readAll(store, service)).value).to.have.length(300)
     })
 
     it('finds unset columns by null', async () => {
-      const { row } = await addApi()
+      const { row } = await addService()
       const { row: someone } = await addConsumer({ username: 'someone' })
-      const add = (consumer_id: string | null) =>
-        insertRow(store, plugin, { api_id: row.id as string, name: 'p', consumer_id })
+      const add = (owner: string | null) =>
+        addPlugin({ service: row.id as string, name: 'p', consumer: owner })
       const general = await add(null)
       const special = await add(someone.id as string)
-      const find = (id: string | null) => store.find(plugin, byApi, [[row.id as string, id]], 'replica')
+      const find = (id: string | null) => store.find(plugin, byService, [[row.id as string, id]], 'replica')
       expect((await find(null)).value).to.deep.equal([general.row])
       expect((await find(someone.id as string)).value).to.deep.equal([special.row])
     })
 
     it('reads rows that are exactly as new as their stamp, under concurrent writes @slow', async () => {
-      const { row, stamp: created } = await addApi({ upstream_url: 'http://up/0' })
-      const written = new Map<number, string>([[created.position, 'http://up/0']])
+      const { row, stamp: created } = await addService({ path: '/0' })
+      const written = new Map<number, string>([[created.position, '/0']])
       let writing = true
       const writer = (async () => {
         for (let i = 1; i <= 150; i++) {
-          const upstream_url = `http://up/${i}`
-          const change = (current: Row) => ({ ...current, upstream_url })
-          const { stamp } = (await updateRow(store, api, { name: 'a' }, change)) as {
+          const path = `/${i}`
+          const change = (current: Row) => ({ ...current, path })
+          const { stamp } = (await updateRow(store, service, { name: 'a' }, change)) as {
             stamp: { position: number }
           }
-          written.set(stamp.position, upstream_url)
+          written.set(stamp.position, path)
         }
         writing = false
       })()
       const read: [number, string][] = []
       const readers = Array.from({ length: 4 }, async () => {
         while (writing) {
-          const { value, stamp } = await readAll(store, api)
+          const { value, stamp } = await readAll(store, service)
           expect(value).to.have.length(1)
-          read.push([stamp.position, value[0]?.upstream_url as string])
+          read.push([stamp.position, value[0]?.path as string])
         }
       })
       await Promise.all([writer, ...readers])
       expect(read.length).to.be.above(10)
       for (const [position, url] of read) expect(url, `at ${position}`).to.equal(written.get(position))
-      await removeRow(store, api, { id: row.id as string })
+      await removeRow(store, service, { id: row.id as string })
     })
 
     it('finds the rows of many keys, and no others, with one stamp @slow', async () => {
-      const [a, b, c] = await Promise.all(
-        ['a', 'b', 'c'].map((name) => addApi({ name, request_path: `/${name}` })),
-      )
+      const [a, b, c] = await Promise.all(['a', 'b', 'c'].map((name) => addService({ name })))
       const [u, v] = await Promise.all(['u', 'v'].map((username) => addConsumer({ username })))
       const ids = [a, b, c, u, v].map((written) => (written as SingleWrite).row.id as string)
       const [idA, idB, idC, idU, idV] = ids as [string, string, string, string, string]
@@ -520,16 +516,16 @@ describeWithKeyring('Postgres store', (keys) => {
         [id, idU],
         [id, idV],
       ])
-      for (const [api_id, consumer_id] of owners)
-        for (const name of ['p', 'q']) await insertRow(store, plugin, { api_id, consumer_id, name })
+      for (const [serviceId, consumerId] of owners)
+        for (const name of ['p', 'q']) await addPlugin({ service: serviceId, consumer: consumerId, name })
       const keys = [
         [idA, null],
         [idB, idU],
         [idC, idV],
         [unknownId, null],
       ]
-      const { value, stamp } = await store.find(plugin, byApi, keys, 'primary')
-      const found = await Promise.all(keys.map((key) => store.find(plugin, byApi, [key], 'primary')))
+      const { value, stamp } = await store.find(plugin, byService, keys, 'primary')
+      const found = await Promise.all(keys.map((key) => store.find(plugin, byService, [key], 'primary')))
       expect(value)
         .to.have.length(6)
         .and.have.deep.members(found.flatMap(({ value: rows }) => rows))
@@ -546,14 +542,17 @@ describeWithKeyring('Postgres store', (keys) => {
     })
 
     it('finds rows of many keys exactly as new as their stamp, while the keys change @slow', async () => {
-      const { row, stamp } = (await addApi({ name: 'n0' })) as SingleWrite
+      const { row, stamp } = (await addService({ name: 'n0' })) as SingleWrite
       const names = Array.from({ length: 40 }, (_, i) => `n${i}`)
       const byName = { prefix: 'names', by: ['name'] }
       const written = new Map([[stamp.position, 'n0']])
       let writing = true
       const write = async () => {
         for (const name of names.slice(1)) {
-          const renamed = await updateRow(store, api, { id: row.id as string }, (now) => ({ ...now, name }))
+          const renamed = await updateRow(store, service, { id: row.id as string }, (now) => ({
+            ...now,
+            name,
+          }))
           written.set((renamed as SingleWrite).stamp.position, name)
         }
         writing = false
@@ -562,7 +561,7 @@ describeWithKeyring('Postgres store', (keys) => {
       const look = async () => {
         while (writing) {
           const { value, stamp } = await store.find(
-            api,
+            service,
             byName,
             names.map((name) => [name]),
             'primary',

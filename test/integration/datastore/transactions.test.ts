@@ -23,11 +23,11 @@ describe('transactions of the log', () => {
       ['ann', ['c1']],
     ] as const)
       await test.query(
-        `insert into consumers (username) select unnest($1::text[]) where set_config('troop.actor', $2, true) = $2`,
+        `insert into gateway_consumers (username) select unnest($1::text[]) where set_config('troop.actor', $2, true) = $2`,
         [names, actor],
       )
     await test.query(
-      `insert into keyauth_credentials (consumer_id, key) select id, 'hidden' from consumers where username = 'c1'`,
+      `insert into gateway_keyauth_credentials (consumer, key) select id, 'hidden' from gateway_consumers where username = 'c1'`,
     )
   })
   after(async () => {
@@ -70,7 +70,7 @@ describe('transactions of the log', () => {
     let before: number | null | undefined
     while (before !== null) {
       const page = await read(
-        { before: before === undefined ? undefined : before + base, words: ['consumers'] },
+        { before: before === undefined ? undefined : before + base, words: ['gateway_consumers'] },
         3,
       )
       firsts.push(...page.found.map(([first]) => first as number))

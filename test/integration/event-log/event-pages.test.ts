@@ -27,7 +27,7 @@ describe('log history', () => {
   const positions = async (request: Partial<LogRequest>, limits?: PageLimits) =>
     (await read(request, limits)).events.map(({ position }) => position - base)
   const addConsumers = (...names: string[]) =>
-    test.query('insert into consumers (username) select unnest($1::text[])', [names])
+    test.query('insert into gateway_consumers (username) select unnest($1::text[])', [names])
 
   it('contains every event from the first one on, parsed, with its digest', async () => {
     await addConsumers('a', 'b')
@@ -36,7 +36,7 @@ describe('log history', () => {
     expect(events.at(-1)).to.deep.include({
       position: base + 2,
       first: base + 1,
-      entity: 'consumers',
+      entity: 'gateway_consumers',
       old: null,
     })
     expect(events.at(-1)?.new).to.include({ username: 'b' })
@@ -59,19 +59,21 @@ describe('log history', () => {
 
   it('finds events of a table and operation within a search limit @slow', async () => {
     // Named so that the text of every body has the words that are looked for.
-    await addConsumers('apis', 'update')
+    await addConsumers('gateway_services', 'update')
     await test.query(
-      `insert into apis (name, request_path, upstream_url) values ('consumers', '/a', 'http://a')`,
+      `insert into gateway_services (name, protocol, host, port) values ('gateway_consumers', 'http', 'a.test', 80)`,
     )
-    await test.query(`update consumers set custom_id = username || ' delete'`)
-    expect(await positions({ after: base, entity: 'apis' })).to.deep.equal([3])
+    await test.query(`update gateway_consumers set custom_id = username || ' delete'`)
+    expect(await positions({ after: base, entity: 'gateway_services' })).to.deep.equal([3])
     expect(await positions({ after: base, operation: 'update' })).to.deep.equal([4, 5])
-    expect(await positions({ after: base, entity: 'apis', operation: 'update' })).to.deep.equal([])
+    expect(await positions({ after: base, entity: 'gateway_services', operation: 'update' })).to.deep.equal(
+      [],
+    )
     const limits = { searchedMax: 2, pageBytes: 2 ** 20 }
-    const short = await read({ after: base, entity: 'apis' }, limits)
+    const short = await read({ after: base, entity: 'gateway_services' }, limits)
     expect(short).to.deep.include({ events: [], until: base + 2 })
-    expect(await positions({ after: short.until, entity: 'apis' }, limits)).to.deep.equal([3])
-    expect((await read({ after: base + 4, entity: 'apis' }, limits)).until).to.equal(base + 5)
+    expect(await positions({ after: short.until, entity: 'gateway_services' }, limits)).to.deep.equal([3])
+    expect((await read({ after: base + 4, entity: 'gateway_services' }, limits)).until).to.equal(base + 5)
   })
 
   it('returns pages of bounded size with at least one event @slow', async () => {
@@ -91,6 +93,6 @@ describe('log history', () => {
     expect(page).to.include({ firstKept: base + 2, until: base + 2, digest: null })
     expect((await read({ after: base, size: 0 })).until).to.equal(base + 1)
     const limits = { searchedMax: 1, pageBytes: 2 ** 20 }
-    expect(await positions({ after: 0, entity: 'consumers' }, limits)).to.deep.equal([2])
+    expect(await positions({ after: 0, entity: 'gateway_consumers' }, limits)).to.deep.equal([2])
   })
 })

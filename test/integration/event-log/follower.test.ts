@@ -11,7 +11,7 @@ import { atHead, type LogNode, startNode } from '../../support/event-log/log-nod
 import { eventually, until } from '../../support/wait.ts'
 
 const insert = (test: TestDatabase, ...names: string[]) =>
-  test.query('insert into consumers (username) select unnest($1::text[])', [names])
+  test.query('insert into gateway_consumers (username) select unnest($1::text[])', [names])
 
 describe('log follower on Postgres', () => {
   let test: TestDatabase
@@ -38,7 +38,9 @@ describe('log follower on Postgres', () => {
 
   it('applies a transaction of 10,000 rows as one step @slow', async () => {
     node = await startNode(test)
-    await test.query(`insert into consumers (username) select 'n' || n from generate_series(1, 10000) n`)
+    await test.query(
+      `insert into gateway_consumers (username) select 'n' || n from generate_series(1, 10000) n`,
+    )
     await atHead(node, test)
     expect(node.subscriber.transactions.map((events) => events.length)).to.deep.equal([10_000])
   })
@@ -47,7 +49,7 @@ describe('log follower on Postgres', () => {
     node = await startNode(test, { listening: true, heartbeatIntervalMs: 3_600_000 })
     await insert(test, 'by-psql')
     await atHead(node, test)
-    expect(node.subscriber.changes()).to.deep.equal(['create consumers'])
+    expect(node.subscriber.changes()).to.deep.equal(['create gateway_consumers'])
   })
 
   it('reads its own write after applying it @slow', async () => {
@@ -55,7 +57,7 @@ describe('log follower on Postgres', () => {
     const { stamp } = await node.database.transaction(
       (trx) =>
         trx
-          .insertInto('consumers' as never)
+          .insertInto('gateway_consumers' as never)
           .values({ username: 'own' } as never)
           .execute(),
       { actor: null },
@@ -84,7 +86,7 @@ describe('log follower on Postgres', () => {
     await test.query(`begin; alter table events disable trigger refuse_hole;
       delete from events where position = (select max(position) from events);
       alter table events enable always trigger refuse_hole;
-      insert into consumers (username) values ('another'); commit`)
+      insert into gateway_consumers (username) values ('another'); commit`)
     await eventually(() => expect(node.follower.counts().loads['other-history']).to.equal(1))
     await atHead(node, test)
     expect(node.subscriber.loads).to.deep.equal(['start', 'other-history'])
@@ -97,7 +99,7 @@ describe('log follower on Postgres', () => {
     await insert(test, 'after')
     await atHead(node, test)
     expect(node.subscriber.loads).to.deep.equal(['start', 'reset'])
-    expect(node.subscriber.changes()).to.deep.equal(['create consumers'])
+    expect(node.subscriber.changes()).to.deep.equal(['create gateway_consumers'])
   })
 
   it('reloads if the events that it needs were pruned', async () => {
@@ -139,7 +141,7 @@ describe('log follower during a datastore failure', () => {
       node.follower.requestPull()
       await server.start()
       // The test server commits asynchronously, and so would lose this one in the crash that comes next.
-      const write = `begin; set local synchronous_commit = on; insert into consumers (username) values ('${end}'); commit`
+      const write = `begin; set local synchronous_commit = on; insert into gateway_consumers (username) values ('${end}'); commit`
       await until(() => succeeds(test.query('select 1')))
       await test.query(write)
       await atHead(node, test)

@@ -6,7 +6,6 @@ import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { eventDigest, extendsChain } from '../../../src/event-log/digest.ts'
 import { type LogEvent, type RowChange, transactionsOf } from '../../../src/event-log/event.ts'
 import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
-import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { entitiesOf } from '../../../src/node/host/plugins.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { changeOf, openDatabase } from '../../support/event-log/log.ts'
@@ -26,8 +25,8 @@ describe('event log', () => {
 
   afterEach(async () => {
     await Promise.all(clients.splice(0).map((client) => client.end()))
-    await test.query('delete from apis')
-    await test.query('delete from consumers')
+    await test.query('delete from gateway_services')
+    await test.query('delete from gateway_consumers')
   })
 
   after(async () => {
@@ -86,7 +85,7 @@ describe('event log', () => {
         const { rows } = await reader.query(
           `select position::int, first::int, encode(digest, 'hex') as digest, body,
              (body::jsonb -> 'new' ->> 'id') as id,
-             exists (select from consumers c where c.id = (body::jsonb -> 'new' ->> 'id')::uuid) as visible
+             exists (select from gateway_consumers c where c.id = (body::jsonb -> 'new' ->> 'id')::uuid) as visible
            from events where position > $1 order by position`,
           [last],
         )
@@ -103,7 +102,7 @@ describe('event log', () => {
       for (let i = 0; i < 30; i++) {
         const kind = (writer + i) % 5
         const insert = (n: number) =>
-          client.query('insert into consumers (username) values ($1)', [`w${writer}-${i}-${n}`])
+          client.query('insert into gateway_consumers (username) values ($1)', [`w${writer}-${i}-${n}`])
         await client.query('begin')
         for (let n = 0; n <= kind; n++) await insert(n)
         if (kind === 1) {
@@ -135,7 +134,7 @@ describe('event log', () => {
 
   it('chains digests that a node can recompute from the bytes that it reads', async () => {
     const before = await log.head()
-    await test.query(`insert into consumers (username) values ('Ünïcode ☃ "quoted" \\ 𝄞'), ('b')`)
+    await test.query(`insert into gateway_consumers (username) values ('Ünïcode ☃ "quoted" \\ 𝄞'), ('b')`)
     const events = await eventsAfter(before.position)
     expect(events).to.have.length(2)
     expect(extendsChain(before, events)).to.equal(true)
@@ -152,19 +151,19 @@ describe('event log', () => {
     const before = await head()
     const client = await connect()
     await client.query(
-      `begin; set local troop.actor = 'alice'; insert into consumers (username) values ('a'); commit`,
+      `begin; set local troop.actor = 'alice'; insert into gateway_consumers (username) values ('a'); commit`,
     )
-    await client.query(`update consumers set custom_id = 'c' where username = 'a'`)
-    await client.query(`delete from consumers where username = 'a'`)
+    await client.query(`update gateway_consumers set custom_id = 'c' where username = 'a'`)
+    await client.query(`delete from gateway_consumers where username = 'a'`)
     const [create, update, remove] = await changes(before)
     expect(create).to.include({
-      entity: 'consumers',
+      entity: 'gateway_consumers',
       operation: 'create',
       actor: 'alice',
       old: null,
       schema: 1,
     })
-    expect(create?.new).to.have.keys('id', 'created_at', 'username', 'custom_id')
+    expect(create?.new).to.have.keys('id', 'created_at', 'updated_at', 'tags', 'username', 'custom_id')
     expect(update).to.include({ operation: 'update', actor: null })
     expect(update?.old).to.deep.equal(create?.new)
     expect(update?.new).to.deep.equal({ ...create?.new, custom_id: 'c' })
@@ -186,28 +185,29 @@ describe('event log', () => {
   })
 
   it('records cascades and multi-row statements row by row, in one transaction', async () => {
-    const [api] = await test.query(
-      `insert into apis (name, request_path, upstream_url) values ('a', '/a', 'http://a') returning id`,
+    const [service] = await test.query(
+      `insert into gateway_services (name, protocol, host, port) values ('a', 'http', 'a.test', 80) returning id`,
     )
-    await test.query(`insert into plugins (api_id, name) select $1, 'p' || n from generate_series(1, 3) n`, [
-      api.id,
-    ])
+    await test.query(
+      `insert into gateway_plugins (service, name, protocols) select $1, 'p' || n, '[]' from generate_series(1, 3) n`,
+      [service.id],
+    )
     const before = await head()
-    await test.query('delete from apis where id = $1', [api.id])
+    await test.query('delete from gateway_services where id = $1', [service.id])
     const events = await eventsAfter(before)
     expect(events.map((event) => event.first)).to.deep.equal(Array(4).fill(before + 1))
     expect((await changes(before)).map(({ entity, operation }) => `${operation} ${entity}`)).to.have.members([
-      'delete apis',
-      ...Array(3).fill('delete plugins'),
+      'delete gateway_services',
+      ...Array(3).fill('delete gateway_plugins'),
     ])
   })
 
   it('accepts writes while another transaction is open and idle', async () => {
     const idle = await connect()
-    await idle.query(`begin; insert into consumers (username) values ('idle')`)
+    await idle.query(`begin; insert into gateway_consumers (username) values ('idle')`)
     const other = await connect()
     await other.query(`set lock_timeout = '2s'`)
-    await other.query(`insert into consumers (username) values ('other')`)
+    await other.query(`insert into gateway_consumers (username) values ('other')`)
     const before = await head()
     await idle.query('commit')
     expect((await changes(before)).map((change) => change.new?.username)).to.deep.equal(['idle'])
@@ -218,11 +218,13 @@ describe('event log', () => {
     const { stamp } = await database.transaction(
       async (trx) => {
         await trx
-          .insertInto('consumers' as never)
+          .insertInto('gateway_consumers' as never)
           .values({ username: 'paused' } as never)
           .execute()
         const other = await connect()
-        await other.query(`set lock_timeout = '2s'; insert into consumers (username) values ('quick')`)
+        await other.query(
+          `set lock_timeout = '2s'; insert into gateway_consumers (username) values ('quick')`,
+        )
         written = await head()
       },
       { actor: null },
@@ -234,10 +236,10 @@ describe('event log', () => {
     const before = await head()
     const client = await connect()
     await client.query(
-      `begin; insert into consumers (username) values ('gone'); set constraints all immediate`,
+      `begin; insert into gateway_consumers (username) values ('gone'); set constraints all immediate`,
     )
     await client.query('rollback')
-    await client.query(`insert into consumers (username) values ('stays')`)
+    await client.query(`insert into gateway_consumers (username) values ('stays')`)
     expect((await eventsAfter(before)).map(({ position }) => position)).to.deep.equal([before + 1])
   })
 
@@ -246,12 +248,12 @@ describe('event log', () => {
     const client = await connect()
     await client.query('begin')
     await client.query(
-      `savepoint a; insert into consumers (username) values ('1'); set constraints all immediate`,
+      `savepoint a; insert into gateway_consumers (username) values ('1'); set constraints all immediate`,
     )
     await client.query('rollback to a; set constraints all deferred')
-    await client.query(`insert into consumers (username) values ('2'); set constraints all immediate`)
-    await client.query(`savepoint b; insert into consumers (username) values ('3')`)
-    await client.query(`release b; insert into consumers (username) values ('4'); commit`)
+    await client.query(`insert into gateway_consumers (username) values ('2'); set constraints all immediate`)
+    await client.query(`savepoint b; insert into gateway_consumers (username) values ('3')`)
+    await client.query(`release b; insert into gateway_consumers (username) values ('4'); commit`)
     const events = await eventsAfter(before)
     expect(events.map(changeOf).map((change) => change.new?.username)).to.deep.equal(['2', '3', '4'])
     expect(events.map(({ first }) => first)).to.deep.equal(Array(3).fill(before + 1))
@@ -263,20 +265,20 @@ describe('event log', () => {
       const error = await refusal(
         await connect(),
         `begin isolation level ${level}`,
-        `insert into consumers (username) values ('x')`,
+        `insert into gateway_consumers (username) values ('x')`,
         'commit',
       )
       expect(error.message).to.equal(
-        `a change of consumers needs isolation level READ COMMITTED, this transaction is ${level.toUpperCase()}`,
+        `a change of gateway_consumers needs isolation level READ COMMITTED, this transaction is ${level.toUpperCase()}`,
       )
       expect(await head()).to.equal(before)
-      expect(await test.query(`select from consumers where username = 'x'`)).to.have.length(0)
+      expect(await test.query(`select from gateway_consumers where username = 'x'`)).to.have.length(0)
     })
   }
 
   it('rejects TRUNCATE of logged tables and of the log itself, and explains the fix', async () => {
     const client = await connect()
-    for (const table of ['apis', 'consumers', 'plugins', 'events']) {
+    for (const table of ['gateway_services', 'gateway_consumers', 'gateway_plugins', 'events']) {
       const error = await refusal(client, `truncate ${table} cascade`)
       expect(error.message).to.match(/^TRUNCATE is not allowed on \w+: the log would miss it$/)
       expect(error.hint).to.match(/^delete from \w+$/)
@@ -285,7 +287,7 @@ describe('event log', () => {
 
   it('rejects updates of events, and deletes of any but the oldest events', async () => {
     const client = await connect()
-    await client.query(`insert into consumers (username) values ('1'), ('2')`)
+    await client.query(`insert into gateway_consumers (username) values ('1'), ('2')`)
     const error = await refusal(client, `update events set body = '{}'`)
     expect(error.message).to.equal('UPDATE is not allowed on events: the log would miss it')
     for (const where of ['position = (select max(position) from events)', 'true', 'position = 1'])
@@ -297,15 +299,17 @@ describe('event log', () => {
     const before = await head()
     const client = await connect()
     await client.query(
-      `set session_replication_role = replica; insert into consumers (username) values ('r')`,
+      `set session_replication_role = replica; insert into gateway_consumers (username) values ('r')`,
     )
     expect(await head()).to.equal(before + 1)
     await client.query(`set session_replication_role = replica`)
-    expect((await refusal(client, 'truncate consumers cascade')).message).to.match(/TRUNCATE is not allowed/)
+    expect((await refusal(client, 'truncate gateway_consumers cascade')).message).to.match(
+      /TRUNCATE is not allowed/,
+    )
   })
 
   it('logs every entity table with triggers that are always enabled and deferred', async () => {
-    for (const { name } of entitiesOf(kong08Plugins).filter(({ logged }) => logged !== false)) {
+    for (const { name } of entitiesOf([]).filter(({ logged }) => logged !== false)) {
       const triggers = await test.query(
         `select tgname as name, tgenabled as enabled, tgdeferrable and tginitdeferred as deferred
          from pg_trigger where tgrelid = $1::regclass and tgname in ('log_change', 'refuse_truncate')
@@ -337,8 +341,8 @@ describe('event log', () => {
     listener.on('notification', ({ payload }) => heard.push(payload))
     await listener.query('listen troop_public')
     const before = await head()
-    await test.query(`insert into consumers (username) select 'n' || n from generate_series(1, 20) n`)
-    await test.query(`insert into consumers (username) values ('one')`)
+    await test.query(`insert into gateway_consumers (username) select 'n' || n from generate_series(1, 20) n`)
+    await test.query(`insert into gateway_consumers (username) values ('one')`)
     await eventually(() => expect(heard.length).to.be.at.least(2))
     await listener.query('select 1')
     expect(heard).to.deep.equal([String(before + 1), String(before + 21)])
@@ -350,7 +354,7 @@ describe('event log', () => {
     async function insert(rows: number): Promise<void> {
       const tag = `${Date.parse(String(new Date()))}-${rows}-${await head()}`
       await test.query(
-        `insert into consumers (username) select '${tag}-' || n from generate_series(1, $1) n`,
+        `insert into gateway_consumers (username) select '${tag}-' || n from generate_series(1, $1) n`,
         [rows],
       )
     }
@@ -406,8 +410,8 @@ describe('event log', () => {
       const ownDatabase = openDatabase(own)
       const ownLog = new PostgresEventLog(ownDatabase)
       const start = await ownLog.head()
-      await own.query(`insert into consumers (username) values ('1')`)
-      await own.query(`insert into consumers (username) values ('2')`)
+      await own.query(`insert into gateway_consumers (username) values ('1')`)
+      await own.query(`insert into gateway_consumers (username) values ('2')`)
       const end = await ownLog.head()
       expect(await ownLog.read({ ...start, digest: end.digest })).to.deep.equal({ kind: 'other-history' })
       expect(await ownLog.read({ ...end, position: end.position + 1 })).to.deep.equal({
@@ -425,7 +429,7 @@ describe('event log', () => {
     const young = await testDatabase()
     const client = await connect(young)
     await client.query(`begin; set constraints all immediate;
-      insert into consumers (username) select 'n' || n from generate_series(1, 100) n`)
+      insert into gateway_consumers (username) select 'n' || n from generate_series(1, 100) n`)
     const { rows } = await client.query(`select n_tup_ins::int as appended, seq_tup_read::int as scanned
       from pg_stat_xact_user_tables where relname = 'events'`)
     await client.end()

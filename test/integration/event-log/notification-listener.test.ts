@@ -5,7 +5,7 @@ import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const insert = (test: TestDatabase, ...names: string[]) =>
-  test.query('insert into consumers (username) select unnest($1::text[])', [names])
+  test.query('insert into gateway_consumers (username) select unnest($1::text[])', [names])
 
 describe('notification listener', () => {
   let test: TestDatabase

@@ -15,7 +15,6 @@ import { noteExpectation, readExpectations } from '../../../src/datastore/postgr
 import { waitForNodes } from '../../../src/features/kong-import/confirmation.ts'
 import { importIfDue } from '../../../src/features/kong-import/kong-tables.ts'
 import { readKong, type Transfer, transferKong } from '../../../src/features/kong-import/transfer.ts'
-import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { isSecret } from '../../../src/model/tables/secret-hash.ts'
 import { approveDatastore, migrateDatastore } from '../../../src/node/host/datastore.ts'
 import { loadPlugins } from '../../../src/node/host/plugins.ts'
@@ -28,7 +27,7 @@ import { plainDatabase } from '../../support/permissive-options.ts'
 
 const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
 const config = { 'proxy.upstream_verify': true, vault_env_prefix: '' }
-const options = { plugins: kong08Plugins, config, services, report: () => {} }
+const options = { plugins: [], config, services, report: () => {} }
 
 describe("the import of Kong's tables @slow", () => {
   let releases: AsyncDisposableStack
@@ -384,7 +383,7 @@ describe("the import of Kong's tables @slow", () => {
   it('imports at startup after a bootstrap and after a rejected import, unless one of its conditions fails', async () => {
     const kong = await filledKong()
     const database = connect(kong)
-    await migrateDatastore(database, kong08Plugins, services, () => {})
+    await migrateDatastore(database, [], services, () => {})
     const lines: string[] = []
     const start = async (settings: Partial<Config> = {}, node = database) => {
       await importIfDue(node, { kong_env: true, kong_import: true, apply: [], ...settings } as Config, {
@@ -428,7 +427,7 @@ describe("the import of Kong's tables @slow", () => {
   async function besideKong() {
     const kong = await filledKong()
     const database = connect(kong)
-    await migrateDatastore(database, kong08Plugins, services, () => {})
+    await migrateDatastore(database, [], services, () => {})
     const own = (text: string) =>
       kong.query(`set search_path = troop_beside_public; ${text}; reset search_path`)
     // New tables would delay each start.

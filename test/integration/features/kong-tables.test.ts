@@ -10,7 +10,6 @@ import { Database } from '../../../src/datastore/postgres/database.ts'
 import { resetDatabase } from '../../../src/datastore/postgres/migrate.ts'
 import { reportKongTables } from '../../../src/features/kong-import/kong-tables.ts'
 import { KongWatcher } from '../../../src/features/kong-import/kong-watcher.ts'
-import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { migrateDatastore } from '../../../src/node/host/datastore.ts'
 import type { Config } from '../../../src/settings/config.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
@@ -66,7 +65,7 @@ describe("a database with Kong's tables", () => {
     const lines: string[] = []
     const report = (line: string) => lines.push(line)
     await withDatabase(schema, async (database) => {
-      await migrateDatastore(database, kong08Plugins, services, report)
+      await migrateDatastore(database, [], services, report)
       await reportKongTables(database, { services, report })
     })
     return lines.filter((line) => line.includes('Kong'))

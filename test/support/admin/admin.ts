@@ -1,11 +1,10 @@
-// An Admin API on its own port, with a client that sends requests like those of 0.8.
+// Kong 0.8's Admin API on its own port.
 
-import { createServer, type IncomingMessage, request, type Server } from 'node:http'
+import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import type { AdminSetup } from '../../../src/admin/listeners/admin-server.ts'
 import { EventStreams } from '../../../src/admin/server/event-streams.ts'
 import { systemClock } from '../../../src/base/clock.ts'
-import { isObject, type Json, type JsonObject } from '../../../src/base/json.ts'
+import { isObject, type JsonObject } from '../../../src/base/json.ts'
 import { migrateUp, ownModules } from '../../../src/datastore/postgres/migrate.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import type { Store } from '../../../src/datastore/rows/store.ts'
@@ -13,37 +12,18 @@ import { createKong08Admin, type Kong08AdminOptions } from '../../../src/kong08/
 import { keyAuth } from '../../../src/kong08/plugins/key-auth.ts'
 import { rateLimiting } from '../../../src/kong08/plugins/rate-limiting.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
-import { emptyCluster, standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
+import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { type TestDatabase, testDatabase } from '../datastore/postgres.ts'
 import { openDatabase } from '../event-log/log.ts'
-import { plainListener } from '../permissive-options.ts'
 import { nextEvent } from '../wait.ts'
 import { patientDatabase } from './gateway-admin.ts'
+import { type AdminClient, clientOf, type Reply } from './test-admin.ts'
 
-export interface Reply {
-  readonly status: number
-  readonly headers: Headers
-  readonly text: string
-  // biome-ignore lint/suspicious/noExplicitAny: a test knows what it asked for
-  readonly body: any
-}
+export type { Reply }
 
-export interface TestAdmin {
-  readonly origin: string
+export interface TestAdmin extends AdminClient {
   readonly options: Kong08AdminOptions
-  /** Sends a request as it is. */
-  fetch(method: string, path: string, init?: RequestInit): Promise<Reply>
-  get(path: string): Promise<Reply>
-  /** Sends a JSON body also with GET and DELETE, which fetch rejects. */
-  getWithBody(path: string, body: Json): Promise<Reply>
-  delete(path: string): Promise<Reply>
-  json(method: string, path: string, body: Json): Promise<Reply>
-  /** Sends a urlencoded body. */
-  form(method: string, path: string, fields: Readonly<Record<string, string>> | string): Promise<Reply>
-  stop(): Promise<void>
 }
-
-export { emptyCluster }
 
 /** Kong 0.8's specs send every body in both encodings. */
 export const encodings = ['form', 'json'] as const
@@ -66,11 +46,6 @@ export function flattened(body: JsonObject, prefix = ''): Record<string, string>
   return Object.assign({}, ...fields)
 }
 
-/** Returns the setup for an `AdminServer`. */
-export function adminSetup(options: Omit<Kong08AdminOptions, 'streams'>): AdminSetup {
-  return { ...plainListener, ...options, createApp: (streams) => createKong08Admin({ ...options, streams }) }
-}
-
 export async function startAdmin(
   store: Store,
   options: Partial<Kong08AdminOptions> = {},
@@ -81,7 +56,13 @@ export async function startAdmin(
   const server = createServer(app.callback())
   server.listen(0, '127.0.0.1')
   await nextEvent(server, 'listening')
-  return clientOf(server, all)
+  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const stop = async () => {
+    server.closeAllConnections()
+    server.close()
+    await nextEvent(server, 'close')
+  }
+  return { ...clientOf({ origin, stop }), options: all }
 }
 
 /** Starts an Admin API on its own database, with the sample plugins. */
@@ -109,54 +90,6 @@ export async function startAdminOnPostgres(
       await database.stop()
       await test.drop()
     },
-  }
-}
-
-function clientOf(server: Server, options: Kong08AdminOptions): TestAdmin {
-  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const send = async (method: string, path: string, init: RequestInit = {}): Promise<Reply> => {
-    const response = await fetch(origin + path, { ...init, method })
-    const text = await response.text()
-    return { status: response.status, headers: response.headers, text, body: parse(text) }
-  }
-  const sendText = (type: string, method: string, path: string, body: string) =>
-    send(method, path, { body, headers: { 'content-type': type } })
-  return {
-    origin,
-    options,
-    fetch: send,
-    get: (path) => send('GET', path),
-    getWithBody: (path, body) => getWithBody(origin + path, JSON.stringify(body)),
-    delete: (path) => send('DELETE', path),
-    json: (method, path, body) => sendText('application/json', method, path, JSON.stringify(body)),
-    form: (method, path, fields) =>
-      sendText(
-        'application/x-www-form-urlencoded',
-        method,
-        path,
-        typeof fields === 'string' ? fields : new URLSearchParams(fields).toString(),
-      ),
-    async stop() {
-      server.closeAllConnections()
-      server.close()
-      await nextEvent(server, 'close')
-    },
-  }
-}
-
-async function getWithBody(url: string, body: string): Promise<Reply> {
-  const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }
-  const sent = request(url, { method: 'GET', headers, agent: false }).end(body)
-  const [response] = (await nextEvent(sent, 'response')) as [IncomingMessage]
-  const text = (await response.setEncoding('utf8').toArray()).join('')
-  return { status: response.statusCode ?? 0, headers: new Headers(), text, body: parse(text) }
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
   }
 }
 

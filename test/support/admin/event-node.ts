@@ -1,15 +1,15 @@
 // An Admin API with an event log on Postgres and a follower.
 
+import type { GatewayAdminOptions } from '../../../src/admin/kong3/admin.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import type { LogEvent } from '../../../src/event-log/event.ts'
 import { EventPages } from '../../../src/event-log/event-pages.ts'
 import type { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
-import type { Kong08AdminOptions } from '../../../src/kong08/admin/admin.ts'
 import { EventFeed } from '../../../src/node/agent/event-feed.ts'
 import type { TestDatabase } from '../datastore/postgres.ts'
 import { openDatabase, Recorder } from '../event-log/log.ts'
 import { type LogNode, startNode } from '../event-log/log-node.ts'
-import { startAdmin, type TestAdmin } from './admin.ts'
+import { startAdmin, type TestAdmin } from './test-admin.ts'
 
 export interface EventNode {
   readonly admin: TestAdmin
@@ -41,7 +41,7 @@ class WatcherNotifier extends Recorder {
 
 export async function startEventNode(
   test: TestDatabase,
-  options: Partial<Kong08AdminOptions> = {},
+  options: Partial<GatewayAdminOptions> = {},
 ): Promise<EventNode> {
   const database = openDatabase(test)
   const feed = new EventFeed(new EventPages(database), database.keyring)

@@ -27,17 +27,20 @@ export const patientDatabase = { connectTimeoutMs: 60_000, queryTimeoutMs: 60_00
 
 type Options = Pick<GatewayAdminOptions, 'store' | 'plugins'> & Partial<GatewayAdminOptions>
 
-export async function startGatewayAdmin(options: Options): Promise<GatewayAdmin> {
-  const app = createGatewayAdmin({
+export async function startGatewayAdmin(
+  options: Options,
+): Promise<GatewayAdmin & { readonly options: GatewayAdminOptions }> {
+  const all = {
     ...standaloneAdminOptions,
     streams: new EventStreams(standaloneAdminOptions),
     nodeId: '5b1f3c1e-8a2d-4f7e-9c3b-0d1e2f3a4b5c',
     redaction: new Redaction(storedEntities),
     ...options,
-  })
-  const server = createServer(app.callback()).listen(0, '127.0.0.1')
+  }
+  const server = createServer(createGatewayAdmin(all).callback()).listen(0, '127.0.0.1')
   await nextEvent(server, 'listening')
   return {
+    options: all,
     origin: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     async stop() {
       server.closeAllConnections()

@@ -8,10 +8,9 @@ import type { Stamp } from '../../../src/base/stamp.ts'
 import type { NodeIdentity, SeenRegistration } from '../../../src/cluster/membership/registry.ts'
 import { extendsChain } from '../../../src/event-log/digest.ts'
 import { type LogEvent, transactionsOf } from '../../../src/event-log/event.ts'
-import { keyauthCredential as credential } from '../../../src/kong08/plugins/key-auth-credential.ts'
-import { consumer } from '../../../src/model/tables/consumer.ts'
 import type { MeshDatastore } from '../../../src/node/agent/agent-datastore.ts'
 import { changeOf } from '../event-log/log.ts'
+import { byKey, consumer, credential } from '../model/tables.ts'
 import { readAll } from './read-all.ts'
 import { exchangeRow, insertRow, removeRow, updateRow } from './single-writes.ts'
 
@@ -30,7 +29,6 @@ export interface DatastoreWorld {
   stop(): Promise<void>
 }
 
-const [byKey] = credential.lookups
 const identity = (name: string, differently: Partial<NodeIdentity> = {}): NodeIdentity => ({
   name,
   address: '10.0.0.1:7946',
@@ -86,7 +84,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
         const event = events.find(({ position }) => position === stamp.position) as LogEvent
         expect(stamp.digest).to.equal(event.digest)
         expect(changeOf(event)).to.deep.include({
-          entity: 'consumers',
+          entity: 'gateway_consumers',
           operation: 'create',
           old: null,
           new: row,
@@ -97,14 +95,14 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
     it('keeps a row and its cascade in one transaction', async () => {
       const { row } = await named('owner')
       for (const key of ['a', 'b']) {
-        await done(insertRow(one.store, credential, { consumer_id: row.id as string, key }))
+        await done(insertRow(one.store, credential, { consumer: row.id as string, key }))
       }
       const removed = await done(removeRow(one.store, consumer, { id: row.id as string }, 'somebody'))
       const last = transactionsOf(await written()).at(-1) as LogEvent[]
       expect(last.map(changeOf).map(({ entity, operation }) => `${operation} ${entity}`)).to.have.members([
-        'delete consumers',
-        'delete keyauth_credentials',
-        'delete keyauth_credentials',
+        'delete gateway_consumers',
+        'delete gateway_keyauth_credentials',
+        'delete gateway_keyauth_credentials',
       ])
       expect(last.map(changeOf).map(({ actor }) => actor)).to.deep.equal(['somebody', 'somebody', 'somebody'])
       expect(removed?.stamp).to.deep.equal({ position: last.at(-1)?.position, digest: last.at(-1)?.digest })
@@ -117,7 +115,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       const { rows, stamp } = await done(
         one.store.write('somebody', async (rows) => {
           const { id } = await rows.insert(consumer, { username: 'owner' })
-          for (const key of ['a', 'b']) await rows.insert(credential, { consumer_id: id as string, key })
+          for (const key of ['a', 'b']) await rows.insert(credential, { consumer: id as string, key })
           await rows.remove(credential, { key: 'a' })
         }),
       )
@@ -135,7 +133,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
 
     it('stamps reads with the log head of the same snapshot, also without a row', async () => {
       const { row, stamp } = await named('owner')
-      const given = { consumer_id: row.id as string, key: 'k' }
+      const given = { consumer: row.id as string, key: 'k' }
       const { row: made, stamp: later } = await done(insertRow(one.store, credential, given))
       const found = await done(other.store.find(credential, byKey, [['k']], 'primary'))
       expect(found).to.deep.include({ value: [made], stamp: later })
@@ -159,7 +157,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
 
     it('exchanges one row for another in a transaction, for one of several concurrent callers', async () => {
       const { row } = await named('owner')
-      const given = { consumer_id: row.id as string, key: 'old' }
+      const given = { consumer: row.id as string, key: 'old' }
       const { row: old } = await done(insertRow(one.store, credential, given))
       const exchange = (by: MeshDatastore, key: string) =>
         exchangeRow(
@@ -167,14 +165,14 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
           credential,
           { key: 'old' },
           credential,
-          ({ consumer_id }) => ({ consumer_id: consumer_id as string, key }),
+          (taken) => ({ consumer: taken.consumer as string, key }),
           'somebody',
         )
       const got = await done(Promise.all([one, other, one, other].map((by, i) => exchange(by, `new-${i}`))))
       const [made, ...others] = got.filter((written) => written !== null)
       expect(others).to.deep.equal([])
       expect(made).to.deep.include({ operation: 'create' })
-      expect(made?.row).to.include({ consumer_id: row.id })
+      expect(made?.row).to.include({ consumer: row.id })
       expect(made?.row.id).to.not.equal(old.id)
       expect((await done(readAll(other.store, credential))).value).to.deep.equal([made?.row])
       const last = transactionsOf(await written()).at(-1) as LogEvent[]
@@ -187,8 +185,8 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
 
     it('rolls back an exchange whose new row is rejected', async () => {
       const { row } = await named('owner')
-      await done(insertRow(one.store, credential, { consumer_id: row.id as string, key: 'old' }))
-      const nobody = { consumer_id: '00000000-0000-4000-8000-000000000000', key: 'new' }
+      await done(insertRow(one.store, credential, { consumer: row.id as string, key: 'old' }))
+      const nobody = { consumer: '00000000-0000-4000-8000-000000000000', key: 'new' }
       const exchange = exchangeRow(one.store, credential, { key: 'old' }, credential, () => nobody)
       expect(await thrown(exchange)).to.equal('does-not-exist')
       expect((await done(readAll(other.store, credential))).value.map(({ key }) => key)).to.deep.equal([
@@ -199,7 +197,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
     it('rejects rows that violate constraints, without an event', async () => {
       await named('taken')
       expect(await thrown(insertRow(one.store, consumer, { username: 'taken' }))).to.equal('already-exists')
-      const nobody = { consumer_id: '00000000-0000-4000-8000-000000000000', key: 'k' }
+      const nobody = { consumer: '00000000-0000-4000-8000-000000000000', key: 'k' }
       expect(await thrown(insertRow(one.store, credential, nobody))).to.equal('does-not-exist')
       const refuse = (): Row => {
         throw Object.assign(new Error('no'), { code: 'changed-my-mind' })
@@ -249,7 +247,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       })
       await done(subscription.listening)
       const { row } = await named('owner')
-      await done(insertRow(one.store, credential, { consumer_id: row.id as string, key: 'k' }))
+      await done(insertRow(one.store, credential, { consumer: row.id as string, key: 'k' }))
       await done(removeRow(one.store, consumer, { id: row.id as string }))
       await world.until(() => heard.length === 3, 'it hears of all')
       expect(heard).to.deep.equal([1, 2, 3])

@@ -1,12 +1,13 @@
 // Test suite for transactions of every store.
+
 import { expect } from 'chai'
 import { codeOf } from '../../../src/base/errors.ts'
 import type { Row } from '../../../src/base/json.ts'
 import type { IdPage, RowChange, Store, StoreTransaction } from '../../../src/datastore/rows/store.ts'
-import { keyauthCredential as credential } from '../../../src/kong08/plugins/key-auth-credential.ts'
-import { consumer } from '../../../src/model/tables/consumer.ts'
 import type { Table } from '../../../src/model/tables/define.ts'
+import { commonFields } from '../../../src/model/tables/define.ts'
 import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
+import { consumer, credential } from '../model/tables.ts'
 
 export interface OpenStore {
   readonly store: Store
@@ -42,15 +43,15 @@ export function storeSuite(form: string, open: () => Promise<OpenStore>): void {
       const before = await write((rows) => rows.insert(consumer, { username: 'old' }))
       const { rows: written, stamp } = await write(async (rows) => {
         const { id } = await rows.insert(consumer, { username: 'bob' })
-        await rows.insert(credential, { consumer_id: id as string, key: 'k' })
+        await rows.insert(credential, { consumer: id as string, key: 'k' })
         await rows.update(consumer, { username: 'bob' }, (row) => ({ ...row, custom_id: '1' }))
         await rows.remove(consumer, { username: 'old' })
       })
       expect(written.map(({ entity, operation }) => `${operation} ${entity}`)).deep.equal([
-        'create consumers',
-        'create keyauth_credentials',
-        'update consumers',
-        'delete consumers',
+        'create gateway_consumers',
+        'create gateway_keyauth_credentials',
+        'update gateway_consumers',
+        'delete gateway_consumers',
       ])
       expect(written[2]?.row).include({ id: written[0]?.row.id, username: 'bob', custom_id: '1' })
       expect(written[3]).deep.equal({ ...before.rows[0], operation: 'delete' })
@@ -89,9 +90,9 @@ export function storeSuite(form: string, open: () => Promise<OpenStore>): void {
       const orphan = (rows: StoreTransaction) =>
         Promise.all([
           rows.insert(consumer, { username: 'bob' }),
-          rows.insert(credential, { consumer_id: unknownId, key: 'k' }),
+          rows.insert(credential, { consumer: unknownId, key: 'k' }),
         ])
-      expect(await failure(orphan)).include({ code: 'does-not-exist', attribute: 'consumer_id' })
+      expect(await failure(orphan)).include({ code: 'does-not-exist', attribute: 'consumer' })
       expect(await names()).deep.equal(['taken'])
       const next = await write((rows) => rows.insert(consumer, { username: 'bob' }))
       expect(next.stamp.position).equal(stamp.position + 1)
@@ -127,13 +128,13 @@ export function storeSuite(form: string, open: () => Promise<OpenStore>): void {
       expect(unmatched).deep.include({ rows: [], stamp })
     })
 
-    it('replaces all columns but id and created_at', async () => {
+    it('replaces all columns but id and a read-only created_at', async () => {
       const { rows: made } = await write((rows) => rows.insert(consumer, { username: 'bob', custom_id: '1' }))
-      const changed = { id: unknownId, created_at: 1, username: 'eve' }
-      const { rows: written } = await write((rows) =>
-        rows.update(consumer, { username: 'bob' }, () => changed),
-      )
-      expect(written[0]?.row).deep.equal({ ...made[0]?.row, username: 'eve', custom_id: null })
+      const changed = { id: unknownId, created_at: 1, updated_at: 2, username: 'eve' }
+      // The tables of custom plugins have such a column.
+      const table = { ...consumer, fields: { ...consumer.fields, created_at: commonFields.created_at } }
+      const { rows: written } = await write((rows) => rows.update(table, { username: 'bob' }, () => changed))
+      expect(written[0]?.row).deep.equal({ ...made[0]?.row, updated_at: 2, username: 'eve', custom_id: null })
     })
 
     it('inserts rows at once, and reports the row that violates a constraint', async () => {

@@ -121,7 +121,7 @@ export class MemoryLog implements EventLog {
 }
 
 function event(position: number, first: number, before: string, text: string): LogEvent {
-  const body = text.startsWith('{') ? text : JSON.stringify({ entity: 'apis', operation: text })
+  const body = text.startsWith('{') ? text : JSON.stringify({ entity: 'gateway_routes', operation: text })
   return { position, first, digest: eventDigest(before, position, body), body }
 }
 

@@ -6,10 +6,9 @@ import { commonFields, defineEntity } from '../../../src/model/tables/define.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { until } from '../../support/wait.ts'
 import {
-  api,
-  byApi,
   byId,
   byKey,
+  byRoute,
   consumer,
   create,
   credential,
@@ -17,6 +16,7 @@ import {
   type PendingRead,
   plugin,
   remove,
+  route,
   rowOf,
   settle,
   uuid,
@@ -25,14 +25,14 @@ import {
 
 const away = () => new TroopError('datastore-away', 'gone')
 const cred = (n: number, key: string): Row => rowOf(n, { key, consumer_id: uuid(100) })
-const plug = (n: number, name: string, apiId = uuid(1)): Row =>
-  rowOf(n, { name, api_id: apiId, consumer_id: null, config: {}, enabled: true })
+const plug = (n: number, name: string, routeId = uuid(1)): Row =>
+  rowOf(n, { name, route_id: routeId, consumer_id: null, config: {}, enabled: true })
 
 async function loaded(options = {}) {
   const world = makeWorld(options)
   await world.follower.load('start')
   const findKey = (key: string) => world.catalog.find(credential, byKey, [key])
-  const findPlugins = (id = uuid(1)) => world.catalog.find(plugin, byApi, [id, null])
+  const findPlugins = (id = uuid(1)) => world.catalog.find(plugin, byRoute, [id, null])
   const ask = () => {
     world.datastore.answers = undefined
     return world.datastore.questions
@@ -88,11 +88,11 @@ describe('AgentCatalog', () => {
   })
 
   describe('while the datastore is unreachable', () => {
-    const apiRow = (n: number) => rowOf(n, { name: `api-${n}` })
+    const routeRow = (n: number) => rowOf(n, { name: `api-${n}` })
 
     async function cutOff() {
       const world = await loaded()
-      world.datastore.commit(create(plugin, { ...plug(8, 'cors'), api_id: null }))
+      world.datastore.commit(create(plugin, { ...plug(8, 'cors'), route_id: null }))
       world.follower.apply()
       world.catalog.loadCommonRows()
       await settle()
@@ -102,19 +102,19 @@ describe('AgentCatalog', () => {
       return { ...world, names }
     }
 
-    it('returns the plugins of an API that was created meanwhile, global ones included', async () => {
+    it('returns the plugins of a route that was created meanwhile, global ones included', async () => {
       const { datastore, follower, names } = await cutOff()
-      datastore.commit(create(api, apiRow(1)))
+      datastore.commit(create(route, routeRow(1)))
       follower.apply()
       expect(await names(uuid(1))).to.deep.equal(['cors'])
       datastore.commit(
         create(plugin, plug(2, 'key-auth')),
-        create(plugin, { ...plug(9, 'jwt'), api_id: null }),
+        create(plugin, { ...plug(9, 'jwt'), route_id: null }),
       )
       follower.apply()
       expect(await names(uuid(1))).to.have.members(['key-auth', 'cors', 'jwt'])
       // One transaction, whose events are in another order than the references of its rows.
-      datastore.commit(create(plugin, plug(4, 'acl', uuid(3))), create(api, apiRow(3)))
+      datastore.commit(create(plugin, plug(4, 'acl', uuid(3))), create(route, routeRow(3)))
       follower.apply()
       expect(await names(uuid(3))).to.have.members(['acl', 'cors', 'jwt'])
     })
@@ -132,7 +132,7 @@ describe('AgentCatalog', () => {
 
     it('reads rows that came only by events once the datastore is back', async () => {
       const { datastore, follower, findPlugins, catalog } = await cutOff()
-      datastore.commit(create(api, apiRow(1)))
+      datastore.commit(create(route, routeRow(1)))
       follower.apply()
       expect(catalog.read(`plugins:${uuid(1)}`), 'shown').to.equal(undefined)
       datastore.answers = () => undefined
@@ -162,7 +162,7 @@ describe('AgentCatalog', () => {
 
   it('adds and removes a global row in each cached list, without a read', async () => {
     const { datastore, follower, findPlugins } = await loaded()
-    const everywhere = (n: number, name: string) => ({ ...plug(n, name), api_id: null })
+    const everywhere = (n: number, name: string) => ({ ...plug(n, name), route_id: null })
     datastore.commit(create(plugin, plug(2, 'acl')), create(plugin, everywhere(5, 'cors')))
     follower.apply()
     const names = async (id?: string) => ((await findPlugins(id)).value as Row[]).map(({ name }) => name)
@@ -188,7 +188,7 @@ describe('AgentCatalog', () => {
     const questions = ask()
     const found = findPlugins()
     await settle()
-    datastore.commit(create(plugin, { ...plug(1, 'key-auth'), api_id: null }))
+    datastore.commit(create(plugin, { ...plug(1, 'key-auth'), route_id: null }))
     follower.apply()
     await next().answer(0)
     expect(questions, 'the answer is not enough').to.have.length(1)
@@ -405,17 +405,17 @@ describe('AgentCatalog', () => {
 
   it('updates projected rows and keeps unchanged ones as the same objects', async () => {
     const { datastore, follower, catalog } = await loaded()
-    const apiRow = (n: number, name: string) => rowOf(n, { name })
-    datastore.commit(create(api, apiRow(1, 'a')), create(api, apiRow(2, 'b')))
+    const routeRow = (n: number, name: string) => rowOf(n, { name })
+    datastore.commit(create(route, routeRow(1, 'a')), create(route, routeRow(2, 'b')))
     follower.apply()
-    const [, second] = catalog.rows(api)
-    datastore.commit(create(api, apiRow(1, 'c')))
+    const [, second] = catalog.rows(route)
+    datastore.commit(create(route, routeRow(1, 'c')))
     follower.apply()
-    expect(catalog.rows(api).map(({ name }) => name)).to.deep.equal(['c', 'b'])
-    expect(catalog.rows(api)[1]).to.equal(second)
-    datastore.commit(remove(api, apiRow(1, 'c')))
+    expect(catalog.rows(route).map(({ name }) => name)).to.deep.equal(['c', 'b'])
+    expect(catalog.rows(route)[1]).to.equal(second)
+    datastore.commit(remove(route, routeRow(1, 'c')))
     follower.apply()
-    expect(catalog.rows(api)).to.have.length(1)
+    expect(catalog.rows(route)).to.have.length(1)
   })
 
   it('shows and deletes entries by key', async () => {
@@ -447,7 +447,7 @@ describe('AgentCatalog', () => {
       lookups: [{ prefix: 'consumers', by: ['id'] }],
     })
     const make = () =>
-      new AgentCatalog({ entities: [consumer, twin], projected: [api], maxBytes: 1 } as never)
+      new AgentCatalog({ entities: [consumer, twin], projected: [route], maxBytes: 1 } as never)
     expect(make).to.throw('cache key prefix "consumers" is used by consumers and twins')
   })
 
@@ -457,7 +457,7 @@ describe('AgentCatalog', () => {
       fields: commonFields,
       lookups: [{ prefix: 'odd:ones', by: ['id'] }],
     })
-    const make = () => new AgentCatalog({ entities: [odd], projected: [api], maxBytes: 1 } as never)
+    const make = () => new AgentCatalog({ entities: [odd], projected: [route], maxBytes: 1 } as never)
     expect(make).to.throw('cache key prefix "odd:ones" contains a colon')
   })
 })

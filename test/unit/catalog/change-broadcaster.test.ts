@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
 import { type Logger, silentLogger } from '../../../src/base/logs/logger.ts'
+import type { Projection } from '../../../src/catalog/catalog.ts'
 import type {
   CatalogSnapshot,
   ChangeListener,
@@ -10,12 +11,13 @@ import type {
 import { unpackRows } from '../../../src/catalog/packed-rows.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
-import { Router } from '../../../src/kong08/routing/router.ts'
+import { RouteTables } from '../../../src/proxy/routing/plans/route-tables.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { api, create, makeWorld, plugin, remove, rowOf, settle, uuid } from './world.ts'
+import { anyVariable } from '../../support/permissive-options.ts'
+import { requestOf } from '../../support/proxy/routing.ts'
+import { create, makeWorld, plugin, remove, route, rowOf, settle, uuid } from './world.ts'
 
-const apiRow = (n: number, host = `host-${n}.com`): Row =>
-  rowOf(n, { name: `api ${n}`, request_host: host, request_path: null, upstream_url: 'http://u' })
+const routeRow = (n: number, host = `host-${n}.com`): Row => rowOf(n, { name: `route ${n}`, hosts: [host] })
 
 /** Receives rows as a worker does. */
 class RowReceiver implements ChangeListener {
@@ -58,11 +60,11 @@ class RowReceiver implements ChangeListener {
   }
 }
 
-/** An agent that has loaded some APIs, and hands out two of them at a time. */
+/** An agent that has loaded some routes, and hands out two of them at a time. */
 async function loaded(count: number) {
   const clock = new ManualClock()
   const world = makeWorld({ clock })
-  for (let n = 1; n <= count; n++) world.datastore.commit(create(api, apiRow(n)))
+  for (let n = 1; n <= count; n++) world.datastore.commit(create(route, routeRow(n)))
   await world.follower.load('start')
   /** Lets one more chunk be sent. */
   const next = async () => {
@@ -88,28 +90,28 @@ describe('a listener of the ChangeBroadcaster', () => {
     expect(taker.calls).to.deep.equal(['begin', 'part of 2', 'part of 2'])
     // Changes a row that the listener has, a row that is still to come, and adds a new row.
     datastore.commit(
-      remove(api, apiRow(1)),
-      create(api, { ...apiRow(5), name: 'changed' }),
-      create(api, apiRow(6)),
+      remove(route, routeRow(1)),
+      create(route, { ...routeRow(5), name: 'changed' }),
+      create(route, routeRow(6)),
     )
     follower.apply()
     expect(taker.calls).to.have.length(3)
     while (!taker.calls.includes('seed 8')) await next()
-    expect(taker.names).to.deep.equal(['api 2', 'api 3', 'api 4', 'api 6', 'changed'])
-    datastore.commit(create(api, apiRow(7)))
+    expect(taker.names).to.deep.equal(['changed', 'route 2', 'route 3', 'route 4', 'route 6'])
+    datastore.commit(create(route, routeRow(7)))
     follower.apply()
     expect(taker.calls.at(-1)).to.equal('change 9')
   })
 
   it('gets the rows of several tables in chunks of one table, and changes made meanwhile at the end', async () => {
     const clock = new ManualClock()
-    const { catalog, datastore, follower } = makeWorld({ clock, projected: [api, plugin] })
-    const plug = (n: number, name: string) => rowOf(n, { name, api_id: uuid(1), consumer_id: null })
-    datastore.commit(...[1, 2, 3].map((n) => create(api, apiRow(n))), create(plugin, plug(1, 'acl')))
+    const { catalog, datastore, follower } = makeWorld({ clock, projected: [route, plugin] })
+    const plug = (n: number, name: string) => rowOf(n, { name, route_id: uuid(1), consumer_id: null })
+    datastore.commit(...[1, 2, 3].map((n) => create(route, routeRow(n))), create(plugin, plug(1, 'acl')))
     await follower.load('start')
     const messages: ChangeMessage[] = []
     catalog.attach({ receive: (message) => messages.push(message), thread: new RowReceiver().thread })
-    datastore.commit(create(plugin, plug(1, 'cors')), remove(api, apiRow(1)))
+    datastore.commit(create(plugin, plug(1, 'cors')), remove(route, routeRow(1)))
     follower.apply()
     while (messages.length < 5) {
       clock.advance(0)
@@ -117,12 +119,12 @@ describe('a listener of the ChangeBroadcaster', () => {
     }
     const patches = [
       { entity: 'plugins', id: uuid(1), row: plug(1, 'cors') },
-      { entity: 'apis', id: uuid(1), row: null },
+      { entity: 'routes', id: uuid(1), row: null },
     ]
     const parts = messages.flatMap((message) =>
       message.kind === 'rows' ? `${unpackRows(message).length} ${message.entity}` : [],
     )
-    expect(parts).to.deep.equal(['2 apis', '1 apis', '1 plugins'])
+    expect(parts).to.deep.equal(['2 routes', '1 routes', '1 plugins'])
     expect(messages.at(-1)).to.deep.equal({ kind: 'snapshot', position: 6, digest: 'first 6', patches })
   })
 
@@ -153,7 +155,7 @@ describe('a listener of the ChangeBroadcaster', () => {
       ...Array(3).fill('part of 1'),
       'seed 3',
     ])
-    expect(taker.names).to.deep.equal(['api 1', 'api 2', 'api 3'])
+    expect(taker.names).to.deep.equal(['route 1', 'route 2', 'route 3'])
   })
 
   it('gets all rows after the load if it was added during the load', async () => {
@@ -205,14 +207,14 @@ describe('a listener of the ChangeBroadcaster', () => {
     const scan = datastore.scan.bind(datastore)
     datastore.scan = async (_tables, take) => {
       datastore.scan = scan
-      take(api, [apiRow(9)])
+      take(route, [routeRow(9)])
       throw new Error('the connection broke')
     }
     const failed = follower.load('reset').catch((error) => error.message)
     catalog.attach(taker)
     expect(await failed).to.equal('the connection broke')
     await follower.load('reset')
-    expect(taker.names).to.deep.equal(['api 1', 'api 2', 'api 3'])
+    expect(taker.names).to.deep.equal(['route 1', 'route 2', 'route 3'])
   })
 
   it('gets the rows of a large change in advance, and only the deleted rows with the change itself', async () => {
@@ -220,9 +222,9 @@ describe('a listener of the ChangeBroadcaster', () => {
     const messages: ChangeMessage[] = []
     catalog.attach({ receive: (message) => messages.push(message), thread: new RowReceiver().thread })
     const position = datastore.commit(
-      ...[3, 4, 5].map((n) => create(api, apiRow(n))),
-      create(api, { ...apiRow(1), name: 'changed' }),
-      remove(api, apiRow(2)),
+      ...[3, 4, 5].map((n) => create(route, routeRow(n))),
+      create(route, { ...routeRow(1), name: 'changed' }),
+      remove(route, routeRow(2)),
     )
     messages.length = 0
     let isPrepared = false
@@ -232,9 +234,9 @@ describe('a listener of the ChangeBroadcaster', () => {
     while (!isPrepared) await next()
     await preparing
     const rows = messages.flatMap((message) => (message.kind === 'rows' ? unpackRows(message) : []))
-    expect(rows.map(({ name }) => name)).to.deep.equal(['api 3', 'api 4', 'api 5', 'changed'])
+    expect(rows.map(({ name }) => name)).to.deep.equal(['route 3', 'route 4', 'route 5', 'changed'])
     follower.apply()
-    const patches = [{ entity: 'apis', id: uuid(2), row: null }]
+    const patches = [{ entity: 'routes', id: uuid(2), row: null }]
     expect(messages.at(-1)).to.deep.include({ kind: 'changes', position, patches, isAhead: true })
   })
 
@@ -258,7 +260,7 @@ describe('LoadProgressLogger', () => {
       scope: () => logger,
     }
     const { datastore, follower } = makeWorld({ clock, logger })
-    for (let n = 1; n <= 5; n++) datastore.commit(create(api, apiRow(n)))
+    for (let n = 1; n <= 5; n++) datastore.commit(create(route, routeRow(n)))
     const scan = datastore.scan.bind(datastore)
     datastore.scan = (tables, take) =>
       scan(tables, (...part) => {
@@ -268,12 +270,12 @@ describe('LoadProgressLogger', () => {
     await follower.load('start')
     expect(lines).to.deep.equal([
       ['catalog loads', { reason: 'start' }],
-      ['apis are loading', { loaded: 3 }],
+      ['routes are loading', { loaded: 3 }],
     ])
   })
 })
 
-describe('a worker with many APIs', () => {
+describe('a worker with many routes', () => {
   const open: { close(): void }[] = []
   afterEach(() => {
     for (const thing of open.splice(0)) thing.close()
@@ -282,11 +284,12 @@ describe('a worker with many APIs', () => {
   it('serves the previous snapshot until the next one is complete', async () => {
     const { catalog, datastore, follower, next } = await loaded(5)
     const ends = openLink()
-    const router = new Router()
+    const tables = new RouteTables(anyVariable)
+    const routeFor = (host: string) => tables.routes.match(requestOf({ host }))?.route
     const link = new AgentLink({ end: ends.agent, catalog, logger: silentLogger, onLost: expect.fail })
     const worker = new WorkerCatalog({
       end: ends.worker,
-      projections: { apis: router },
+      projections: { routes: tables.projections.gateway_routes as Projection },
       clock: systemClock,
       maxBytes: 1_000_000,
     })
@@ -294,27 +297,27 @@ describe('a worker with many APIs', () => {
     await next()
     catalog.purgeAll()
     expect(() => worker.view()).to.throw('catalog is not available')
-    expect(router.match(['host-1.com'], '/')).to.equal(null)
+    expect(routeFor('host-1.com')).to.equal(undefined)
     await next()
     await worker.ready
     expect(worker.position()).to.equal(5)
-    const held = router.match(['host-1.com'], '/')?.api
+    const held = routeFor('host-1.com')
 
     datastore.rewind(2, 'another history')
-    datastore.commit(create(api, apiRow(8)))
+    datastore.commit(create(route, routeRow(8)))
     const scan = datastore.scan.bind(datastore)
     const seen: unknown[] = []
     datastore.scan = (tables, take) =>
       scan(tables, (...part) => {
         take(...part)
-        seen.push(worker.position(), router.match(['host-5.com'], '/')?.api.id)
+        seen.push(worker.position(), routeFor('host-5.com')?.id)
       })
     await follower.load('other-history')
     expect(seen).to.deep.equal([5, uuid(5), 5, uuid(5), 5, uuid(5)])
     expect(worker.position()).to.equal(3)
-    expect(router.match(['host-5.com'], '/')).to.equal(null)
-    expect(router.match(['host-8.com'], '/')?.api.id).to.equal(uuid(8))
-    expect(router.match(['host-1.com'], '/')?.api, 'what is the same stays the same').to.equal(held)
+    expect(routeFor('host-5.com')).to.equal(undefined)
+    expect(routeFor('host-8.com')?.id).to.equal(uuid(8))
+    expect(routeFor('host-1.com'), 'what is the same stays the same').to.equal(held)
   })
 
   it('builds a reloaded snapshot between requests, not during a request', async () => {
@@ -328,7 +331,7 @@ describe('a worker with many APIs', () => {
     }
     const worker = new WorkerCatalog({
       end: ends.worker,
-      projections: { apis: { rebuild: () => ({ add, commit: () => undefined }), patch: expect.fail } },
+      projections: { routes: { rebuild: () => ({ add, commit: () => undefined }), patch: expect.fail } },
       clock: systemClock,
       maxBytes: 1_000_000,
     })

@@ -10,14 +10,14 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { RecordingProjection } from '../../support/catalog/projection.ts'
 import { until } from '../../support/wait.ts'
 import {
-  api,
-  byApi,
   byKey,
+  byRoute,
   create,
   credential,
   makeWorld,
   type PendingRead,
   plugin,
+  route,
   rowOf,
   settle,
   uuid,
@@ -41,7 +41,7 @@ async function loaded({ clock = steppedClock } = {}) {
   const world = makeWorld({ clock, logger, maxBytes: 10_000_000 })
   const { datastore, follower, catalog } = world
   datastore.commit(
-    create(api, rowOf(1, { name: 'a' })),
+    create(route, rowOf(1, { name: 'a' })),
     create(credential, cred(2)),
     create(credential, cred(3)),
   )
@@ -94,7 +94,7 @@ describe('ConsistencyChecker', () => {
     const projection = new RecordingProjection()
     const worker = new WorkerCatalog({
       end: otherEnd,
-      projections: { apis: projection },
+      projections: { routes: projection },
       clock: systemClock,
       maxBytes: 1_000_000,
     })
@@ -114,12 +114,12 @@ describe('ConsistencyChecker', () => {
     await findKey('k2')
     await worker.view().one(credential, byKey, 'k3')
     await worker.view().one(credential, byKey, 'none')
-    await worker.view().many(plugin, byApi, uuid(1), null)
+    await worker.view().many(plugin, byRoute, uuid(1), null)
     const report = await catalog.verify(limitMs)
     expect(report).to.include({ ...datastore.head, unsettled: 0, repaired: 0 })
     expect(report.checked).to.deep.equal({ entries: 4, workerEntries: 3, rows: 1 })
     expect(report.wrong).to.deep.equal([])
-    expect(Object.keys(report.digests)).to.have.members(['apis', 'keyauth_credentials', 'plugins'])
+    expect(Object.keys(report.digests)).to.have.members(['routes', 'keyauth_credentials', 'plugins'])
     for (const digest of Object.values(report.digests)) expect(digest).to.match(/^[0-9a-f]{64}$/)
     expect(JSON.parse(JSON.stringify(report))).to.deep.equal(report)
   })
@@ -153,19 +153,19 @@ describe('ConsistencyChecker', () => {
   })
 
   it('repairs rows with the same id in their own tables', async () => {
-    const { catalog, datastore, follower } = makeWorld({ clock: steppedClock, projected: [api, plugin] })
-    const row = (name: string) => rowOf(1, { name, api_id: uuid(1), consumer_id: null })
-    datastore.commit(create(api, row('a')), create(plugin, row('acl')))
+    const { catalog, datastore, follower } = makeWorld({ clock: steppedClock, projected: [route, plugin] })
+    const row = (name: string) => rowOf(1, { name, route_id: uuid(1), consumer_id: null })
+    datastore.commit(create(route, row('a')), create(plugin, row('acl')))
     await follower.load('start')
-    for (const entity of [api, plugin]) datastore.hide(datastore.commit(create(entity, row(entity.name))))
+    for (const entity of [route, plugin]) datastore.hide(datastore.commit(create(entity, row(entity.name))))
     follower.apply()
     const report = await catalog.verify(limitMs)
     expect(report.wrong).to.deep.equal([
-      { where: 'node', family: 'apis', count: 1 },
+      { where: 'node', family: 'routes', count: 1 },
       { where: 'node', family: 'plugins', count: 1 },
     ])
     expect(report).to.deep.include({ repaired: 2, checked: { entries: 0, workerEntries: 0, rows: 2 } })
-    for (const entity of [api, plugin]) expect(catalog.rows(entity)).to.deep.equal([row(entity.name)])
+    for (const entity of [route, plugin]) expect(catalog.rows(entity)).to.deep.equal([row(entity.name)])
   })
 
   it('does not count a difference that comes back as repaired', async () => {
@@ -359,7 +359,7 @@ describe('ConsistencyChecker', () => {
     const clock = Object.assign(new ManualClock(), { sleep: settle })
     const { catalog, datastore, findKey, next } = await loaded({ clock })
     await findKey('k2')
-    await catalog.find(plugin, byApi, [uuid(1), null])
+    await catalog.find(plugin, byRoute, [uuid(1), null])
     datastore.answers = undefined
     const [impatient, patient] = [codeFrom(catalog.verify(1000)), catalog.verify(2000)]
     const rows = await next()

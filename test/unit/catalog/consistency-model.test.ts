@@ -8,14 +8,14 @@ import type { ConsistencyReport, Mismatch } from '../../../src/reports/node-repo
 import { itHolds } from '../../support/property.ts'
 import { allTargets, lookUp, nonClearingStep, projected, Run, step, type Target } from './program.ts'
 import {
-  api,
-  byApi,
   byKey,
+  byRoute,
   create,
   credential,
   type Datastore,
   plugin,
   remove,
+  route,
   rowOf,
   uuid,
 } from './world.ts'
@@ -26,10 +26,10 @@ import {
 type Plant = (run: Run) => Promise<Mismatch[]>
 
 const atKey = (key: string): Target => ({ entity: credential, lookup: byKey, values: [key] })
-const listOf = (n: number): Target => ({ entity: plugin, lookup: byApi, values: [uuid(n), null] })
+const listOf = (n: number): Target => ({ entity: plugin, lookup: byRoute, values: [uuid(n), null] })
 const cred = (n: number, more: Row = {}): Row => rowOf(n, { key: `v${n}`, ...more })
 const plug = (n: number, name: string, more: Row = {}): Row =>
-  rowOf(n, { name, api_id: uuid(n), consumer_id: null, ...more })
+  rowOf(n, { name, route_id: uuid(n), consumer_id: null, ...more })
 
 const keyOf = ({ lookup, values }: Target) => cacheKey(lookup, values)
 const wrong = (family: string, ...where: string[]): Mismatch[] =>
@@ -86,7 +86,7 @@ const plants: Readonly<Record<string, Plant>> = {
     const second = { ...plug(84, 'b'), id: uuid(184) }
     write(run, plugin, plug(84, 'a'))
     write(run, plugin, second)
-    const truth = run.world.datastore.truthAt(run.world.datastore.head.position, plugin, byApi, [
+    const truth = run.world.datastore.truthAt(run.world.datastore.head.position, plugin, byRoute, [
       uuid(84),
       null,
     ])
@@ -144,7 +144,7 @@ const plants: Readonly<Record<string, Plant>> = {
     })
     return wrong('plugins', 'worker 2')
   },
-  ...rowPlants(api, 91),
+  ...rowPlants(route, 91),
   ...rowPlants(plugin, 291),
 }
 

@@ -10,9 +10,9 @@ import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type Batch, logOf, SteppedCopy } from './stepped-copy.ts'
 import {
-  byApi,
   byId,
   byKey,
+  byRoute,
   consumer,
   create,
   credential,
@@ -132,11 +132,11 @@ describe('a worker with a large local copy', () => {
   })
 
   it('sorts a list, and adds the global rows', async () => {
-    const pluginOf = (n: number, api_id: string | null) => rowOf(n, { api_id, consumer_id: null })
+    const pluginOf = (n: number, route_id: string | null) => rowOf(n, { route_id, consumer_id: null })
     const rows = [pluginOf(11, uuid(1)), pluginOf(10, null), pluginOf(12, uuid(1))]
     node.write(...rows.map((row) => create(plugin, row)), create(plugin, pluginOf(13, uuid(2))))
     await node.turns()
-    expect(await node.worker.view().many(plugin, byApi, uuid(1), null)).to.deep.equal(rows.toReversed())
+    expect(await node.worker.view().many(plugin, byRoute, uuid(1), null)).to.deep.equal(rows.toReversed())
     expect(node.disk.asked).to.equal(1)
   })
 

@@ -36,7 +36,7 @@ describe('KeyFilter', () => {
     const link = new AgentLink({ end: ends.agent, catalog, logger: silentLogger, onLost: expect.fail })
     const worker = new WorkerCatalog({
       end: ends.worker,
-      projections: { apis: new RecordingProjection() },
+      projections: { routes: new RecordingProjection() },
       clock: systemClock,
       maxBytes: 1_000_000,
     })

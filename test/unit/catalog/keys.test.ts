@@ -8,17 +8,17 @@ import {
   keyPrefix,
   parseKey,
 } from '../../../src/catalog/keys.ts'
-import { plugin } from '../../../src/kong08/entities/plugin.ts'
+import { plugin } from './world.ts'
 
-const api = '11111111-1111-4111-8111-111111111111'
+const route = '11111111-1111-4111-8111-111111111111'
 const consumer = '22222222-2222-4222-8222-222222222222'
 const [lookup] = plugin.lookups
 
 describe('cache keys', () => {
   it('leave out nulls at the end', () => {
-    expect(cacheKey(lookup, [api, null])).to.equal(`plugins:${api}`)
-    expect(cacheKey(lookup, [api, consumer])).to.equal(`plugins:${api}:${consumer}`)
-    expect(keyOfRow(lookup, { api_id: api, consumer_id: null })).to.equal(`plugins:${api}`)
+    expect(cacheKey(lookup, [route, null])).to.equal(`plugins:${route}`)
+    expect(cacheKey(lookup, [route, consumer])).to.equal(`plugins:${route}:${consumer}`)
+    expect(keyOfRow(lookup, { route_id: route, consumer_id: null })).to.equal(`plugins:${route}`)
   })
 
   it('differ for different values with any characters', () => {
@@ -78,10 +78,10 @@ describe('cache keys', () => {
         if (values) expect(cacheKey(by, values)).to.equal(key)
       })
       fc.assert(check, { numRuns: 2000 })
-      expect(parseKey(lookup, `consumers:${api}`)).to.equal(undefined)
-      expect(parseKey(lookup, `pluginsx:${api}`)).to.equal(undefined)
-      expect(parseKey(lookup, `plugins:${api}:${consumer}:x`), 'a value too many').to.equal(undefined)
-      expect(parseKey(lookup, `plugins:${api}:%`), 'a null at the end').to.equal(undefined)
+      expect(parseKey(lookup, `consumers:${route}`)).to.equal(undefined)
+      expect(parseKey(lookup, `pluginsx:${route}`)).to.equal(undefined)
+      expect(parseKey(lookup, `plugins:${route}:${consumer}:x`), 'a value too many').to.equal(undefined)
+      expect(parseKey(lookup, `plugins:${route}:%`), 'a null at the end').to.equal(undefined)
     })
   })
 

@@ -12,7 +12,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { RecordingProjection } from '../../support/catalog/projection.ts'
 import { MemoryLog } from '../../support/event-log/log.ts'
 import { noKeys } from '../../support/permissive-options.ts'
-import { api, entities, settle } from './world.ts'
+import { entities, route, settle } from './world.ts'
 
 const patient = new AbortController().signal
 
@@ -30,7 +30,7 @@ describe('AgentCatalog.requestPosition', () => {
     const log = new MemoryLog()
     const catalog: AgentCatalog = new AgentCatalog({
       entities,
-      projected: [api],
+      projected: [route],
       keyring: noKeys(),
       store: {
         find: () => expect.fail(),
@@ -60,7 +60,7 @@ describe('AgentCatalog.requestPosition', () => {
       const link = new AgentLink({ end: agent, catalog, logger: silentLogger, onLost: expect.fail })
       const worker = new WorkerCatalog({
         end,
-        projections: { apis: new RecordingProjection() },
+        projections: { routes: new RecordingProjection() },
         clock,
         maxBytes: 1_000_000,
       })

@@ -17,15 +17,15 @@ import { RecordingProjection } from '../../support/catalog/projection.ts'
 import { noKeys } from '../../support/permissive-options.ts'
 import { logOf, SteppedCopy } from './stepped-copy.ts'
 import {
-  api,
-  byApi,
   byKey,
+  byRoute,
   create,
   credential,
   Datastore,
   makeWorld,
   plugin,
   remove,
+  route,
   rowOf,
   settle,
   uuid,
@@ -38,7 +38,7 @@ const ids = fc.integer({ min: 1, max: 5 })
 const key = fc.integer({ min: 1, max: 3 })
 
 const write = fc.record({
-  what: fc.constantFrom('api' as const, 'plugin' as const, 'credential' as const, 'delete' as const),
+  what: fc.constantFrom('route' as const, 'plugin' as const, 'credential' as const, 'delete' as const),
   id: ids,
   key,
 })
@@ -90,7 +90,7 @@ export interface Target {
 
 const targetOf = (many: boolean, n: number): Target =>
   many
-    ? { entity: plugin, lookup: byApi, values: [uuid(n), null] }
+    ? { entity: plugin, lookup: byRoute, values: [uuid(n), null] }
     : { entity: credential, lookup: byKey, values: [`k${n}`] }
 
 /** All lookups that a program can make. */
@@ -105,8 +105,8 @@ interface RunningWorker {
   readonly projections: Readonly<Record<string, RecordingProjection>>
 }
 
-/** Every thread has all APIs, and all plugins without a consumer. */
-export const projected: readonly Table[] = [api, { ...plugin, whole: { unset: 'consumer_id' } }]
+/** Every thread has all routes, and all plugins without a consumer. */
+export const projected: readonly Table[] = [route, { ...plugin, whole: { unset: 'consumer_id' } }]
 
 /** Runs one program against the real agent, links and two workers, checking every lookup as it resolves. */
 export class Run {
@@ -126,7 +126,7 @@ export class Run {
   #revision = 0
   readonly #everywhere: boolean
 
-  /** @param everywhere  whether there are plugins for all APIs, whose events change every list */
+  /** @param everywhere  whether there are plugins for all routes, whose events change every list */
   constructor({ filtered = false, everywhere = true, copied = false } = {}) {
     this.#everywhere = everywhere
     const logger: Logger = {
@@ -358,21 +358,21 @@ export class Run {
   #writeOf({ what, id, key }: { what: string; id: number; key: number }): Write {
     const revision = ++this.#revision
     // A credential's key is unique, so each id has its own set of keys.
-    if (what === 'api') return create(api, rowOf(id, { name: `api ${key}`, revision }))
+    if (what === 'route') return create(route, rowOf(id, { name: `route ${key}`, revision }))
     if (what === 'plugin')
       return create(
         plugin,
-        // The plugin alternates between one API and all APIs.
+        // The plugin alternates between one route and all routes.
         rowOf(id + 10, {
           name: `p${id}`,
           consumer_id: revision % 5 === 0 ? uuid(key) : null,
           revision,
-          api_id: this.#everywhere && revision % 4 === 0 ? null : uuid(key),
+          route_id: this.#everywhere && revision % 4 === 0 ? null : uuid(key),
         }),
       )
     if (what === 'credential') return create(credential, rowOf(key + 20, { key: `k${key}`, revision }))
     const victims = [
-      remove(api, rowOf(id, {})),
+      remove(route, rowOf(id, {})),
       remove(plugin, rowOf(id + 10, {})),
       remove(credential, rowOf(key + 20, {})),
     ]

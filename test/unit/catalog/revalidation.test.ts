@@ -2,13 +2,13 @@ import { expect } from 'chai'
 import type { Changes } from '../../../src/catalog/change-broadcaster.ts'
 import type { Table } from '../../../src/model/tables/define.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { api, byKey, create, credential, makeWorld, plugin, remove, rowOf, settle } from './world.ts'
+import { byKey, create, credential, makeWorld, plugin, remove, route, rowOf, settle } from './world.ts'
 
 describe('AgentCatalog.revalidate', () => {
   const loaded = async () => {
     const clock = new ManualClock()
     const world = makeWorld({ clock })
-    world.datastore.commit(create(api, rowOf(1, { name: 'a' })), create(api, rowOf(2, { name: 'b' })))
+    world.datastore.commit(create(route, rowOf(1, { name: 'a' })), create(route, rowOf(2, { name: 'b' })))
     world.datastore.commit(create(credential, rowOf(3, { key: 'k', consumer_id: null })))
     await world.follower.load('start')
     const purges: number[] = []
@@ -93,20 +93,20 @@ describe('AgentCatalog.revalidate', () => {
 
   it('keeps correct rows while events are applied during the scan', async () => {
     const { catalog, datastore, follower, changes } = await loaded()
-    const [row] = catalog.rows(api)
+    const [row] = catalog.rows(route)
     catalog.revalidate()
-    datastore.commit(remove(api, rowOf(2, { name: 'b' })), create(api, rowOf(5, { name: 'c' })))
+    datastore.commit(remove(route, rowOf(2, { name: 'b' })), create(route, rowOf(5, { name: 'c' })))
     follower.apply()
     await settle()
     await settle()
     expect(changes).to.have.length(1)
-    expect(catalog.rows(api).map(({ name }) => name)).to.deep.equal(['a', 'c'])
-    expect(catalog.rows(api)[0]).to.equal(row)
+    expect(catalog.rows(route).map(({ name }) => name)).to.deep.equal(['a', 'c'])
+    expect(catalog.rows(route)[0]).to.equal(row)
   })
 
   it('reloads instead of correcting rows if the datastore has another history', async () => {
     const { catalog, datastore, follower, changes } = await loaded()
-    datastore.commit(create(api, rowOf(6, { name: 'lost' })))
+    datastore.commit(create(route, rowOf(6, { name: 'lost' })))
     follower.apply()
     changes.length = 0
     datastore.rewind(3, 'another history')
@@ -116,7 +116,7 @@ describe('AgentCatalog.revalidate', () => {
     await follower.loaded()
     expect(follower.resets).to.deep.equal(['other-history'])
     expect(changes).to.deep.equal([])
-    expect(catalog.rows(api).map(({ name }) => name)).to.deep.equal(['a', 'b'])
+    expect(catalog.rows(route).map(({ name }) => name)).to.deep.equal(['a', 'b'])
   })
 
   it('ignores a scan that is older than a full reload', async () => {
@@ -138,24 +138,24 @@ describe('AgentCatalog.revalidate', () => {
     catalog.revalidate()
     await settle()
     await settle()
-    datastore.commit(create(api, rowOf(7, { name: 'newer' })))
+    datastore.commit(create(route, rowOf(7, { name: 'newer' })))
     asked.resolve()
     await loading
     told.resolve()
     await settle()
     await settle()
     expect(changes).to.deep.equal([])
-    expect(catalog.rows(api).map(({ name }) => name)).to.include('newer')
+    expect(catalog.rows(route).map(({ name }) => name)).to.include('newer')
   })
 
   it('corrects a row that differs from the datastore, in all threads', async () => {
     const { catalog, datastore, follower, clock, changes } = await loaded()
-    datastore.hide(datastore.commit(create(api, rowOf(1, { name: 'mended' }))))
+    datastore.hide(datastore.commit(create(route, rowOf(1, { name: 'mended' }))))
     follower.apply()
     changes.length = 0
     catalog.revalidate()
     await elapse(clock)
-    expect(catalog.rows(api).map(({ name }) => name)).to.deep.equal(['mended', 'b'])
+    expect(catalog.rows(route).map(({ name }) => name)).to.deep.equal(['mended', 'b'])
     expect(changes.flatMap(({ patches }) => patches)).to.have.length(1)
   })
 
@@ -169,32 +169,34 @@ describe('AgentCatalog.revalidate', () => {
 
   it('corrects each table by its own rows if several have the same ids', async () => {
     const clock = new ManualClock()
-    const { catalog, datastore, follower } = makeWorld({ clock, projected: [api, plugin] })
+    const { catalog, datastore, follower } = makeWorld({ clock, projected: [route, plugin] })
     const namesOf = (entity: Table) => catalog.rows(entity).map(({ name }) => name)
-    const row = (n: number, name: string) => rowOf(n, { name, api_id: null, consumer_id: null })
-    datastore.commit(...[api, plugin].flatMap((entity) => [1, 2].map((n) => create(entity, row(n, `${n}`)))))
+    const row = (n: number, name: string) => rowOf(n, { name, route_id: null, consumer_id: null })
+    datastore.commit(
+      ...[route, plugin].flatMap((entity) => [1, 2].map((n) => create(entity, row(n, `${n}`)))),
+    )
     await follower.load('start')
     datastore.hide(datastore.commit(create(plugin, row(1, 'unheard'))))
-    datastore.hide(datastore.commit(remove(api, row(2, ''))))
+    datastore.hide(datastore.commit(remove(route, row(2, ''))))
     follower.apply()
     catalog.revalidate()
-    datastore.commit(create(api, row(3, 'new')))
+    datastore.commit(create(route, row(3, 'new')))
     follower.apply()
     await elapse(clock)
-    expect(namesOf(api)).to.deep.equal(['1', 'new'])
+    expect(namesOf(route)).to.deep.equal(['1', 'new'])
     expect(namesOf(plugin)).to.deep.equal(['unheard', '2'])
   })
 
   it('deletes a row that the datastore lacks and keeps one created during the scan', async () => {
     const { catalog, datastore, follower, clock, changes } = await loaded()
-    datastore.hide(datastore.commit(remove(api, rowOf(2, {}))))
+    datastore.hide(datastore.commit(remove(route, rowOf(2, {}))))
     follower.apply()
     catalog.revalidate()
-    datastore.commit(create(api, rowOf(8, { name: 'new' })))
+    datastore.commit(create(route, rowOf(8, { name: 'new' })))
     follower.apply()
     await elapse(clock)
-    expect(catalog.rows(api).map(({ name }) => name)).to.deep.equal(['a', 'new'])
-    expect(changes.at(-1)?.patches).to.deep.equal([{ entity: 'apis', id: rowOf(2, {}).id, row: null }])
+    expect(catalog.rows(route).map(({ name }) => name)).to.deep.equal(['a', 'new'])
+    expect(changes.at(-1)?.patches).to.deep.equal([{ entity: 'routes', id: rowOf(2, {}).id, row: null }])
   })
 })
 

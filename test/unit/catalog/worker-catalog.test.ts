@@ -8,9 +8,8 @@ import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
 import { RecordingProjection } from '../../support/catalog/projection.ts'
 import { until } from '../../support/wait.ts'
 import {
-  api,
-  byApi,
   byKey,
+  byRoute,
   consumer,
   create,
   credential,
@@ -18,6 +17,7 @@ import {
   type PendingRead,
   plugin,
   remove,
+  route,
   rowOf,
   settle,
   uuid,
@@ -26,9 +26,9 @@ import {
 
 const away = () => new TroopError('datastore-away', 'gone')
 const cred = (n: number, key: string): Row => rowOf(n, { key, consumer_id: uuid(100) })
-const apiRow = (n: number): Row => rowOf(n, { name: `api ${n}` })
-const plug = (n: number, name: string, apiId = uuid(1)): Row =>
-  rowOf(n, { name, api_id: apiId, consumer_id: null })
+const routeRow = (n: number): Row => rowOf(n, { name: `route ${n}` })
+const plug = (n: number, name: string, routeId = uuid(1)): Row =>
+  rowOf(n, { name, route_id: routeId, consumer_id: null })
 
 function connect(world: World, clock: Clock = systemClock) {
   const ends = openLink()
@@ -42,12 +42,12 @@ function connect(world: World, clock: Clock = systemClock) {
   const router = new RecordingProjection()
   const worker = new WorkerCatalog({
     end: ends.worker,
-    projections: { apis: router },
+    projections: { routes: router },
     clock,
     maxBytes: 1_000_000,
   })
   const findKey = (key: string) => worker.view().one(credential, byKey, key)
-  const findPlugins = (id = uuid(1)) => worker.view().many(plugin, byApi, id, null)
+  const findPlugins = (id = uuid(1)) => worker.view().many(plugin, byRoute, id, null)
   return { link, router, worker, lost, ends, findKey, findPlugins }
 }
 
@@ -67,7 +67,7 @@ describe('WorkerCatalog', () => {
 
   async function loaded() {
     const world = makeWorld()
-    world.datastore.commit(create(api, apiRow(1)), create(plugin, plug(1, 'key-auth')))
+    world.datastore.commit(create(route, routeRow(1)), create(plugin, plug(1, 'key-auth')))
     await world.follower.load('start')
     const connected = connect(world)
     open.push(connected.link, connected.worker)
@@ -87,7 +87,7 @@ describe('WorkerCatalog', () => {
     const { link, worker, router } = connect(world)
     open.push(link, worker)
     expect(() => worker.view()).to.throw('catalog is not available')
-    world.datastore.commit(create(api, apiRow(1)))
+    world.datastore.commit(create(route, routeRow(1)))
     await world.follower.load('start')
     await worker.ready
     expect(worker.position()).to.equal(1)
@@ -112,7 +112,7 @@ describe('WorkerCatalog', () => {
     for (let n = 0; n < 50; n++) {
       const position = datastore.commit(
         create(credential, { ...cred(1, 'k'), n }),
-        create(api, apiRow(2 + n)),
+        create(route, routeRow(2 + n)),
       )
       follower.apply()
       expect(findKey('k')).to.include({ n })
@@ -123,7 +123,7 @@ describe('WorkerCatalog', () => {
 
   it("applies the agent's changes before it opens a view", async () => {
     const { datastore, follower, worker } = await loaded()
-    const position = datastore.commit(create(api, apiRow(2)))
+    const position = datastore.commit(create(route, routeRow(2)))
     follower.apply()
     expect(worker.view().position).to.equal(position)
   })
@@ -143,34 +143,38 @@ describe('WorkerCatalog', () => {
   it('passes old rows to the projection as the same objects', async () => {
     const { datastore, follower, worker, router } = await loaded()
     const given = router.byId.get(uuid(1))
-    datastore.commit(create(api, { ...apiRow(1), name: 'new' }))
+    datastore.commit(create(route, { ...routeRow(1), name: 'new' }))
     follower.apply()
     worker.position()
     expect(router.told[0]?.[0]).to.equal(given)
-    datastore.commit(remove(api, apiRow(1)))
+    datastore.commit(remove(route, routeRow(1)))
     follower.apply()
     worker.position()
     expect(router.told[1]).to.deep.equal([router.told[0]?.[1], null])
   })
 
   it('patches only the projection of the changed table, and needs none for a table', async () => {
-    const world = makeWorld({ projected: [api, plugin, consumer] })
+    const world = makeWorld({ projected: [route, plugin, consumer] })
     const { datastore, follower, catalog } = world
-    datastore.commit(create(api, apiRow(1)), create(plugin, plug(1, 'acl')), create(consumer, rowOf(1, {})))
+    datastore.commit(
+      create(route, routeRow(1)),
+      create(plugin, plug(1, 'acl')),
+      create(consumer, rowOf(1, {})),
+    )
     await follower.load('start')
     const ends = openLink()
     const link = new AgentLink({ end: ends.agent, catalog, logger: silentLogger, onLost: expect.fail })
-    const [apis, plugins] = [new RecordingProjection(), new RecordingProjection()]
+    const [routes, plugins] = [new RecordingProjection(), new RecordingProjection()]
     const options = { end: ends.worker, clock: systemClock, maxBytes: 1_000_000 }
-    const worker = new WorkerCatalog({ ...options, projections: { apis, plugins } })
+    const worker = new WorkerCatalog({ ...options, projections: { routes, plugins } })
     open.push(link, worker)
     await worker.ready
-    expect([...apis.byId.values(), ...plugins.byId.values()]).to.deep.equal([apiRow(1), plug(1, 'acl')])
+    expect([...routes.byId.values(), ...plugins.byId.values()]).to.deep.equal([routeRow(1), plug(1, 'acl')])
     datastore.commit(create(plugin, plug(1, 'cors')), create(consumer, rowOf(1, { username: 'bob' })))
     follower.apply()
     worker.position()
     expect(plugins.told).to.deep.equal([[plug(1, 'acl'), plug(1, 'cors')]])
-    expect(apis.told).to.deep.equal([])
+    expect(routes.told).to.deep.equal([])
     expect((await catalog.verify(10_000)).wrong).to.deep.equal([])
   })
 
@@ -212,7 +216,8 @@ describe('WorkerCatalog', () => {
 
   it('serves nothing from above the new position after a reset to a lower one', async () => {
     const { datastore, follower, worker, router, findKey, findPlugins } = await loaded()
-    for (let n = 2; n < 9; n++) datastore.commit(create(credential, cred(n, `k${n}`)), create(api, apiRow(n)))
+    for (let n = 2; n < 9; n++)
+      datastore.commit(create(credential, cred(n, `k${n}`)), create(route, routeRow(n)))
     follower.apply()
     for (let n = 2; n < 9; n++) await findKey(`k${n}`)
     await findPlugins()
@@ -277,14 +282,14 @@ describe('WorkerCatalog', () => {
     }
   })
 
-  it('invalidates the view of a request whose API and key-auth are deleted while it loads plugins', async () => {
+  it('invalidates the view of a request whose route and key-auth are deleted while it loads plugins', async () => {
     const { datastore, follower, worker, router, ask, next } = await loaded()
     ask()
     const view = worker.view()
     const matched = router.byId.get(uuid(1))
-    const waiting = view.many(plugin, byApi, uuid(1), null)
+    const waiting = view.many(plugin, byRoute, uuid(1), null)
     const question = await next()
-    datastore.commit(remove(plugin, plug(1, 'key-auth')), remove(api, apiRow(1)))
+    datastore.commit(remove(plugin, plug(1, 'key-auth')), remove(route, routeRow(1)))
     follower.apply()
     await question.answer(2)
     await (await next()).answer()
@@ -292,15 +297,15 @@ describe('WorkerCatalog', () => {
     expect(view.holds() && router.byId.get(uuid(1)) === matched).to.equal(false)
   })
 
-  it('invalidates the view of a request whose plugins are deleted with their API', async () => {
+  it('invalidates the view of a request whose plugins are deleted with their route', async () => {
     const { datastore, follower, worker, findPlugins, ask, next } = await loaded()
     await findPlugins()
     ask()
     const view = worker.view()
-    expect(view.many(plugin, byApi, uuid(1), null)).to.have.length(1)
+    expect(view.many(plugin, byRoute, uuid(1), null)).to.have.length(1)
     const waiting = view.one(credential, byKey, 'k')
     const question = await next()
-    datastore.commit(remove(plugin, plug(1, 'key-auth')), remove(api, apiRow(1)))
+    datastore.commit(remove(plugin, plug(1, 'key-auth')), remove(route, routeRow(1)))
     follower.apply()
     await question.answer()
     expect(await waiting).to.equal(null)
@@ -342,14 +347,14 @@ describe('WorkerCatalog', () => {
       const { datastore, follower, worker } = await loaded()
       follower.waitForPosition = () => expect.fail()
       await worker.waitForPosition(2, patient)
-      const position = datastore.commit(create(api, apiRow(2)))
+      const position = datastore.commit(create(route, routeRow(2)))
       follower.apply()
       await worker.waitForPosition(position, patient)
     })
 
     it('requests a pull and resolves when the changes are applied', async () => {
       const { datastore, worker, router } = await loaded()
-      const position = datastore.commit(create(api, apiRow(2)))
+      const position = datastore.commit(create(route, routeRow(2)))
       expect(worker.position()).to.be.below(position)
       await worker.waitForPosition(position, patient)
       expect(worker.position()).to.equal(position)

@@ -15,11 +15,36 @@ import { isProjected } from '../../../src/catalog/projected-tables.ts'
 import { NoReplica } from '../../../src/datastore/rows/errors.ts'
 import type { KeyPage, ReadSource, StampedReader, TakeRows } from '../../../src/datastore/rows/store.ts'
 import type { LogEvent, Operation } from '../../../src/event-log/event.ts'
-import { api } from '../../../src/kong08/entities/api.ts'
-import { plugin } from '../../../src/kong08/entities/plugin.ts'
-import { consumer } from '../../../src/model/tables/consumer.ts'
 import { commonFields, defineEntity, type Lookup, type Table } from '../../../src/model/tables/define.ts'
 import { noKeys } from '../../support/permissive-options.ts'
+
+// These tables have only the columns that the tests use, and every kind of lookup.
+export const route = defineEntity({
+  name: 'routes',
+  fields: { ...commonFields, name: { type: 'string' } },
+  lookups: [],
+  whole: true,
+})
+
+export const consumer = defineEntity({
+  name: 'consumers',
+  fields: { ...commonFields, username: { type: 'string' } },
+  lookups: [{ prefix: 'consumers', by: ['id'] }],
+})
+
+export const plugin = defineEntity({
+  name: 'plugins',
+  fields: {
+    ...commonFields,
+    name: { type: 'string' },
+    route_id: { type: 'id', references: 'routes' },
+    consumer_id: { type: 'id', references: 'consumers' },
+  },
+  lookups: [
+    { prefix: 'plugins', by: ['route_id', 'consumer_id'], many: true, everywhere: true },
+    { prefix: 'consumer_plugins', by: ['consumer_id'], many: true },
+  ],
+})
 
 export const credential = defineEntity({
   name: 'keyauth_credentials',
@@ -27,11 +52,10 @@ export const credential = defineEntity({
   lookups: [{ prefix: 'keyauth_credentials', by: ['key'] }],
 })
 
-export { api, consumer, plugin }
 export const byKey = credential.lookups[0]
 export const byId = consumer.lookups[0]
-export const byApi = plugin.lookups[0]
-export const entities: readonly Table[] = [api, consumer, plugin, credential]
+export const byRoute = plugin.lookups[0]
+export const entities: readonly Table[] = [route, consumer, plugin, credential]
 
 /** One change of a transaction: `row` of null deletes. */
 export interface Write {
@@ -301,7 +325,7 @@ export function makeWorld({
   filterKeysMax = 0,
   pageRows = 2,
   partRows = 2,
-  projected = [api] as readonly Table[],
+  projected = [route] as readonly Table[],
   copy = undefined as CatalogCopy | undefined,
   datastore = new Datastore(),
 } = {}): World {

@@ -42,18 +42,17 @@ import { type CallQueue, createCallQueues, waitingMax } from '../../../src/hybri
 import { RemoteCalls } from '../../../src/hybrid/remote-calls.ts'
 import { remoteLog, remoteRegistry, remoteStore, remoteWriter } from '../../../src/hybrid/remote-datastore.ts'
 import { Uplink } from '../../../src/hybrid/uplink.ts'
-import { keyauthCredential } from '../../../src/kong08/plugins/key-auth-credential.ts'
 import { NodePermits } from '../../../src/limits/concurrency/node-permits.ts'
-import { consumer } from '../../../src/model/tables/consumer.ts'
 import { seededRandom } from '../../simulation/chance.ts'
 import { ticket } from '../../simulation/hybrid.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
+import { consumer, credential } from '../../support/model/tables.ts'
 import { noKeys } from '../../support/permissive-options.ts'
 
 const name = 'edge_data-plane_1'
 const stamp = { position: 7, digest: 'a'.repeat(64) }
 const unlogged = { ...consumer, name: 'counters', logged: false }
-const entities = [consumer, keyauthCredential, ticket, unlogged]
+const entities = [consumer, credential, ticket, unlogged]
 const counter = {
   table: 'windows',
   api: '00000000-0000-0000-0000-000000000000',
@@ -176,21 +175,29 @@ describe("the control plane's end of data plane links", () => {
       ['constructor', [], 'there is no call constructor'],
       ['store.scan', [['cluster']], 'not allowed to read the table cluster'],
       ['store.page', ['counters', { after: null, size: 1 }], 'not allowed to read the table counters'],
-      ['store.distinct', ['consumers', 'xmin'], 'consumers has no column xmin'],
-      ['store.find', ['consumers', 'secrets', [], 'primary', []], 'consumers has no lookup secrets'],
+      ['store.distinct', ['gateway_consumers', 'xmin'], 'gateway_consumers has no column xmin'],
+      [
+        'store.find',
+        ['gateway_consumers', 'secrets', [], 'primary', []],
+        'gateway_consumers has no lookup secrets',
+      ],
       [
         'store.suspects',
-        [Array(2).fill(['consumers', { columns: ['id'], texts: ['a'] }])],
+        [Array(2).fill(['gateway_consumers', { columns: ['id'], texts: ['a'] }])],
         'each table once',
       ],
-      ['count', [[{ ...counter, table: 'consumers' }]], 'there are no counters consumers'],
+      ['count', [[{ ...counter, table: 'gateway_consumers' }]], 'there are no counters gateway_consumers'],
       [
         'rows.insert',
-        ['keyauth_credentials', { key: 'k' }],
-        'not allowed to write to the table keyauth_credentials',
+        ['gateway_keyauth_credentials', { key: 'k' }],
+        'not allowed to write to the table gateway_keyauth_credentials',
       ],
       ['rows.insert', ['tickets', { toString: 'k' }], 'tickets has no column toString'],
-      ['rows.exchange', ['tickets', {}, 'consumers', {}], 'not allowed to write to the table consumers'],
+      [
+        'rows.exchange',
+        ['tickets', {}, 'gateway_consumers', {}],
+        'not allowed to write to the table gateway_consumers',
+      ],
       ['node.register', [identity, null], 'expected the name of a data plane'],
       ['node.force-leave', [member], 'expected the name of a data plane'],
       ['node.row', [member], 'expected the name of a data plane'],
@@ -321,7 +328,7 @@ describe("the control plane's end of data plane links", () => {
   })
 
   it('gives only the ids of the rows that a search of the log finds', async () => {
-    const deleted = { entity: 'keyauth_credentials', old: { id: 'one', key: 'hidden' }, new: null }
+    const deleted = { entity: 'gateway_keyauth_credentials', old: { id: 'one', key: 'hidden' }, new: null }
     const { calls } = await link({ eventPages: { read: async () => ({ events: [deleted] }) } })
     const { events } = await calls.call('log.search', [{ after: 0, size: 10 }])
     expect(events).to.deep.equal([{ ...deleted, old: { id: 'one' } }])
@@ -350,7 +357,7 @@ describe("the control plane's end of data plane links", () => {
     let running = 0
     const { calls } = await link({ store: { distinct: () => new Promise(() => running++) } })
     await calls.call('log.head', [])
-    const ask = () => calls.call('store.distinct', ['consumers', 'username'])
+    const ask = () => calls.call('store.distinct', ['gateway_consumers', 'username'])
     for (let i = 0; i < callsMax; i++) void ask()
     expect(await rejection(ask())).to.be.instanceOf(NoFreeConnection)
     await yieldToEventLoop()
@@ -398,7 +405,7 @@ describe("the control plane's end of data plane links", () => {
     const random = seededRandom(61)
     const any = <T>(list: readonly T[]) => list[Math.floor(random.fraction() * list.length)] as T
     const words = [
-      'consumers',
+      'gateway_consumers',
       'cluster',
       '__proto__',
       '',
@@ -459,8 +466,8 @@ describe("the control plane's end of data plane links", () => {
     const ask = { key: 'shop', conn: 1, burst: 1, policy: 'cluster', waitMs: 5, isHeld: false }
     const call = (method: string, ...args: unknown[]) => ({ id: 1, method, params: { guard, args } })
     const valid = [
-      call('store.suspects', [['consumers', { columns: ['id'], texts: ['a'] }]]),
-      call('store.suspect', 'consumers', counter.api),
+      call('store.suspects', [['gateway_consumers', { columns: ['id'], texts: ['a'] }]]),
+      call('store.suspect', 'gateway_consumers', counter.api),
       call('count', [counter]),
       call('rows.exchange', 'tickets', { serial: '1' }, 'tickets', { serial: '2' }),
       ...['marks', 'schema', 'notes.read', 'notes.other-cluster'].map((method) => call(method)),
@@ -487,7 +494,7 @@ describe("the control plane's end of data plane links", () => {
     }
     await yieldToEventLoop()
     expect([...reached]).to.have.lengthOf(8)
-    expect([...tablesUsed]).to.have.members(['consumers', 'windows', 'tickets'])
+    expect([...tablesUsed]).to.have.members(['gateway_consumers', 'windows', 'tickets'])
     expect([mostHeld > 0, permits.counts.held, permits.counts.waiting]).to.deep.equal([true, 0, 0])
     expect(uplink.carrier).to.equal('hub')
   })

@@ -4,7 +4,7 @@ import { nextEventsUrl, parseEventQuery } from '../../../../src/admin/server/eve
 import type { JsonObject } from '../../../../src/base/json.ts'
 
 describe('parseEventQuery', () => {
-  const parse = (parameters: JsonObject) => parseEventQuery(parameters, ['apis', 'nodes'])
+  const parse = (parameters: JsonObject) => parseEventQuery(parameters, ['routes', 'nodes'])
   const fault = (parameters: JsonObject) => {
     try {
       parse(parameters)
@@ -38,8 +38,8 @@ describe('parseEventQuery', () => {
   })
 
   it('rejects unknown keywords with parameter name and value', () => {
-    expect(fault({ entity: 'api' })).to.deep.equal({
-      entity: '"api" is not allowed. Allowed values are: "apis", "nodes"',
+    expect(fault({ entity: 'route' })).to.deep.equal({
+      entity: '"route" is not allowed. Allowed values are: "routes", "nodes"',
     })
     expect(fault({ operation: 'CREATE' })).to.deep.equal({
       operation:
@@ -51,8 +51,8 @@ describe('parseEventQuery', () => {
   it('links to the next page with the same size and filters', () => {
     const next = (parameters: JsonObject) => nextEventsUrl('http://gw/cluster/events', parse(parameters), 7)
     expect(next({ since: 3 })).to.equal('http://gw/cluster/events?since=7&size=100')
-    expect(next({ size: 2, operation: 'update', entity: 'apis' })).to.equal(
-      'http://gw/cluster/events?since=7&size=2&entity=apis&operation=update',
+    expect(next({ size: 2, operation: 'update', entity: 'routes' })).to.equal(
+      'http://gw/cluster/events?since=7&size=2&entity=routes&operation=update',
     )
   })
 })

@@ -54,7 +54,7 @@ class ScriptedLog implements LogView {
   }
 
   event(position: number): LoggedChange {
-    const entity = position % 2 === 0 ? 'apis' : 'consumers'
+    const entity = position % 2 === 0 ? 'routes' : 'consumers'
     return {
       ...this.stamp(position),
       first: position,
@@ -285,7 +285,7 @@ describe('EventStream', () => {
   })
 
   it('filters events, and sends the position in heartbeats', () => {
-    start({ filter: { entity: 'apis', operation: 'create' } })
+    start({ filter: { entity: 'routes', operation: 'create' } })
     log.append(3)
     expect(sink.told()).to.deep.equal([12])
     clock.advance(15_000)

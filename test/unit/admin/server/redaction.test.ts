@@ -1,26 +1,24 @@
 // Events as Admin API clients see them: secrets are masked, and so is everything that this node cannot
 // classify.
+
 import { expect } from 'chai'
 import { Redaction } from '../../../../src/admin/server/redaction.ts'
 import type { Json, JsonObject, Row } from '../../../../src/base/json.ts'
 import type { LoggedChange } from '../../../../src/event-log/event-pages.ts'
-import { PluginShapes } from '../../../../src/kong08/admin/plugin-shapes.ts'
-import { api } from '../../../../src/kong08/entities/api.ts'
-import { coreEntities } from '../../../../src/kong08/entities/entities.ts'
-import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { usersTable } from '../../../../src/model/stored.ts'
 import {
   commonFields,
   defineEntity,
-  type Table,
   type TableField,
   type TableFields,
 } from '../../../../src/model/tables/define.ts'
-import { definePlugin, type Plugin } from '../../../../src/plugins/api/plugin.ts'
+import { gatewayPluginOptions } from '../../../../src/node/host/admin-plugins.ts'
+import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import type { Right } from '../../../../src/reports/users.ts'
+import { plugin, service } from '../../../support/model/tables.ts'
 
 const id = '3c1a5c3e-2d5b-4a53-9d0e-1f7c7b6f0a11'
-const apiId = '0f7b1e5a-8a25-4c1f-9b16-4b2f0d3c9e22'
+const ownerId = '0f7b1e5a-8a25-4c1f-9b16-4b2f0d3c9e22'
 
 /** Secrets of every type, at every depth. */
 const vault = definePlugin({
@@ -49,9 +47,7 @@ const vault = definePlugin({
   ],
 })
 
-const plugins: readonly Plugin[] = [...kong08Plugins, vault]
-const entities = [...coreEntities, ...plugins.flatMap((plugin) => plugin.entities)]
-const redaction = new Redaction(entities, new PluginShapes(plugins))
+const { redaction } = gatewayPluginOptions([vault])
 
 const event = (entity: string, images: Partial<LoggedChange>): LoggedChange => ({
   position: 8,
@@ -71,51 +67,51 @@ const shown = (entity: string, row: Row, schema = 1) =>
 
 describe('Redaction', () => {
   it('shows position, time, entity, operation and actor of an event', () => {
-    const row = { id, name: 'a', request_path: null, upstream_url: 'http://a', preserve_host: false }
-    expect(redaction.show(event('apis', { new: row }))).to.deep.equal({
+    const row = { id, name: 'a', path: null, host: 'a', enabled: false }
+    expect(redaction.show(event('gateway_services', { new: row }))).to.deep.equal({
       position: 8,
       first: 7,
       at: 1000,
-      entity: 'apis',
+      entity: 'gateway_services',
       operation: 'create',
       actor: 'psql',
       schema: 1,
       old: null,
-      new: { id, name: 'a', upstream_url: 'http://a', preserve_host: false },
+      new: { id, name: 'a', host: 'a', enabled: false },
     })
     const genesis = { ...event('log', { operation: 'genesis' }), actor: undefined } as unknown as LoggedChange
     expect(redaction.show(genesis)).to.include({ actor: null, old: null, new: null })
   })
 
   it('lists the columns that an update has changed, also secret ones', () => {
-    const changed = (old: Row, row: Row, entity = 'keyauth_credentials') =>
+    const changed = (old: Row, row: Row, entity = 'gateway_keyauth_credentials') =>
       redaction.show(event(entity, { old, new: row }))
-    const before = { id, key: 'first', consumer_id: apiId }
+    const before = { id, key: 'first', consumer: ownerId }
     expect(changed(before, { ...before, key: 'second' })).to.deep.include({
       changed: ['key'],
-      old: { id, consumer_id: apiId, key: '******' },
-      new: { id, consumer_id: apiId, key: '******' },
+      old: { id, consumer: ownerId, key: '******' },
+      new: { id, consumer: ownerId, key: '******' },
     })
     expect(changed(before, before).changed).to.deep.equal([])
-    expect(changed({ id, config: { a: [1] } }, { id, config: { a: [2] } }, 'plugins').changed).to.deep.equal([
-      'config',
-    ])
+    expect(
+      changed({ id, config: { a: [1] } }, { id, config: { a: [2] } }, 'gateway_plugins').changed,
+    ).to.deep.equal(['config'])
     expect(changed({ id, a: 1, b: null }, { id, a: 1, c: null }, 'unknown').changed).to.deep.equal(['b', 'c'])
-    expect(redaction.show(event('apis', { new: before }))).not.to.have.property('changed')
+    expect(redaction.show(event('gateway_services', { new: before }))).not.to.have.property('changed')
   })
 
-  it('masks every secret of every entity and plugin, at any depth and of any type', () => {
+  it('masks every secret of every entity and of a custom plugin, at any depth and of any type', () => {
     const rows = [
-      ...entities
-        .filter(({ name }) => name !== 'plugins')
+      ...redaction.entities
+        .filter(({ fields }) => !fields.config)
         .map(({ name, fields }) => ({ name, row: sampleOf(fields) })),
-      ...plugins.map(({ name, config }) => ({
-        name: 'plugins',
-        row: { id, api_id: apiId, name, config: sampleOf(config), enabled: true },
+      ...[vault].map(({ name, config }) => ({
+        name: 'gateway_plugins',
+        row: { id, route: ownerId, name, config: sampleOf(config), enabled: true },
       })),
     ]
     const secret = rows.filter(({ row }) => hasSecret(JSON.stringify(row))).map(({ name }) => name)
-    expect(secret).to.include.members(['keyauth_credentials', 'vault_credentials', 'plugins'])
+    expect(secret).to.include.members(['gateway_keyauth_credentials', 'vault_credentials', 'gateway_plugins'])
     for (const { name: entity, row } of rows) {
       for (const images of [{ new: row }, { old: row, new: row }, { old: row }]) {
         const text = JSON.stringify(redaction.show(event(entity, images)))
@@ -127,7 +123,7 @@ describe('Redaction', () => {
 
   it('shows attributes next to a secret', () => {
     const config = sampleOf(vault.config)
-    const { config: seen } = shown('plugins', { id, name: 'vault', config })
+    const { config: seen } = shown('gateway_plugins', { id, name: 'vault', config })
     expect(seen).to.deep.equal({
       url: 'plain',
       token: '******',
@@ -141,11 +137,10 @@ describe('Redaction', () => {
   })
 
   it('shows the rest of a value that contains a secret', () => {
-    const upstream_url = 'https://me:pass@a.com:8443/x?key=pass'
-    expect(shown('apis', { id, upstream_url }).upstream_url).to.equal('https://******@a.com:8443/x?******')
-    const configOf = (name: string, config: JsonObject) => shown('plugins', { id, name, config }).config
+    const configOf = (name: string, config: JsonObject) =>
+      shown('gateway_plugins', { id, name, config }).config
     expect(configOf('http-log', { http_endpoint: 'http://me:pass@a.com/pass?t=pass' })).to.deep.equal({
-      http_endpoint: 'http://a.com/******',
+      http_endpoint: '******',
     })
     const add = { headers: ['Authorization:Basic pass:\n', 'pass'], body: 'pass' }
     expect(configOf('request-transformer', { remove: { headers: ['X-A'] }, add })).to.deep.equal({
@@ -155,28 +150,32 @@ describe('Redaction', () => {
     const keys = ['PUBLIC', 'PRIVATE'].map(
       (kind) => `-----BEGIN ${kind} KEY-----\npass\n-----END ${kind} KEY-----`,
     )
-    expect(keys.map((key) => shown('jwt_secrets', { id, rsa_public_key: key }).rsa_public_key)).to.deep.equal(
-      [keys[0], '******'],
-    )
+    expect(
+      keys.map((key) => shown('gateway_jwt_secrets', { id, rsa_public_key: key }).rsa_public_key),
+    ).to.deep.equal([keys[0], '******'])
   })
 
   it("masks values that don't fit their field table", () => {
     const config = { token: null, login: ['pass'], hosts: { one: 'pass' }, more: 'pass', url: 'http://a' }
-    expect(shown('plugins', { id, name: 'vault', config }).config).to.deep.equal({
+    expect(shown('gateway_plugins', { id, name: 'vault', config }).config).to.deep.equal({
       url: 'http://a',
       login: '******',
       hosts: { one: '******' },
       more: '******',
     })
-    expect(shown('apis', { id, name: 'a', added: null })).to.deep.equal({ id, name: 'a', added: '******' })
+    expect(shown('gateway_services', { id, name: 'a', added: null })).to.deep.equal({
+      id,
+      name: 'a',
+      added: '******',
+    })
   })
 
   it('shows only id and column names of an unknown plugin, entity or version', () => {
     expect(
-      shown('plugins', { id, api_id: apiId, name: 'other', config: { a: 'pass', b: {} } }),
+      shown('gateway_plugins', { id, route: ownerId, name: 'other', config: { a: 'pass', b: {} } }),
     ).to.deep.equal({
       id,
-      api_id: apiId,
+      route: ownerId,
       name: 'other',
       config: { a: '******', b: '******' },
     })
@@ -192,28 +191,26 @@ describe('Redaction', () => {
       name: '******',
       secret: '******',
     })
-    expect(shown(api.name, { id, name: 'a' }, 2).name).to.equal('******')
+    expect(shown(service.name, { id, name: 'a' }, 2).name).to.equal('******')
   })
 
   it('shows the message of an event that has one', () => {
-    expect(redaction.show(event('apis', { new: { id }, message: 'release 7' }))).to.include({
+    expect(redaction.show(event('gateway_services', { new: { id }, message: 'release 7' }))).to.include({
       message: 'release 7',
     })
   })
 
   it('shows the key of an activation and the table of a check, unless their version is newer', () => {
-    const row = { key: '40ea3131233fbb1d', table: 'apis' }
+    const row = { key: '40ea3131233fbb1d', table: 'gateway_services' }
     expect(shown('log', row)).to.deep.equal(row)
     expect(shown('log', row, 2)).to.deep.equal({ key: '******', table: '******' })
   })
 
   it("shows a custom plugin's undeclared strings only to callers with at least admin rights", () => {
-    const change = event('plugins', { new: { id, name: 'vault', config: { url: 'http://a' } } })
+    const change = event('gateway_plugins', { new: { id, name: 'vault', config: { url: 'http://a' } } })
     expect(redaction.show(change, 'admin').new?.config).to.deep.equal({ url: 'http://a' })
     expect(redaction.show(change, 'consumers').new?.config).to.deep.equal({ url: '******' })
-    expect(
-      redaction.maskRow(entities.find(({ name }) => name === 'plugins') as Table, change.new as Row),
-    ).to.deep.equal(redaction.show(change, 'read').new)
+    expect(redaction.maskRow(plugin, change.new as Row)).to.deep.equal(redaction.show(change, 'read').new)
   })
 
   it('shows users only to those who manage them', () => {

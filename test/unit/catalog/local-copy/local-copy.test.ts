@@ -32,13 +32,13 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { testKey } from '../../../support/node/keyring.ts'
 import { logOf } from '../stepped-copy.ts'
 import {
-  api,
   byKey,
   create,
   credential,
   Datastore,
   makeWorld,
   remove,
+  route,
   rowOf,
   settle,
   type Write,
@@ -627,7 +627,7 @@ describe('the local copy', () => {
       await follower.load('start')
       comeBack()
       await datastore.questions.shift()?.fail(new DatastoreMarkedDown())
-      expect([await canRead(copy, api), await canRead(copy, credential)]).to.deep.equal([false, true])
+      expect([await canRead(copy, route), await canRead(copy, credential)]).to.deep.equal([false, true])
     })
 
     it('keeps the changes that a page has missed', async () => {
@@ -683,7 +683,7 @@ describe('the local copy', () => {
       expect(copy.completeId).to.equal(undefined)
       await settle()
       goAway()
-      expect([await find('k1'), await canRead(copy, api)]).to.deep.equal(['unknown', true])
+      expect([await find('k1'), await canRead(copy, route)]).to.deep.equal(['unknown', true])
       expect(copy.status).to.include({
         state: 'failed',
         reason: 'entities in keyauth_credentials are missing the column key',
@@ -861,7 +861,7 @@ describe('the local copy', () => {
   describe('at a start', () => {
     async function leaveCopy(): Promise<string | undefined> {
       const { copy, write } = await filledNode()
-      write(create(api, rowOf(1, { name: 'shop' })), remove(credential, key(1)))
+      write(create(route, rowOf(1, { name: 'shop' })), remove(credential, key(1)))
       await copy.stop()
       disk.file.close()
       return copy.completeId
@@ -874,7 +874,7 @@ describe('the local copy', () => {
       expect(await copy.inspect()).to.deep.include({ id, stamp: datastore.head })
       await follower.loadFromCopy()
       expect([copy.completeId, catalog.applied]).to.deep.equal([id, datastore.head])
-      expect(catalog.rows(api).map(({ name }) => name)).to.deep.equal(['shop'])
+      expect(catalog.rows(route).map(({ name }) => name)).to.deep.equal(['shop'])
       write(remove(credential, key(2)))
       expect([await find('k1'), await find('k2'), await find('k3')]).to.deep.equal([null, null, 3])
       expect(await copy.inspect()).to.deep.include({ id, stamp: datastore.head })

@@ -2,15 +2,31 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import type { Json, JsonObject, Row } from '../../../../src/base/json.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
-import { toReply } from '../../../../src/kong08/admin/row-reply.ts'
-import { api } from '../../../../src/kong08/entities/api.ts'
-import { consumer } from '../../../../src/model/tables/consumer.ts'
-import { commonFields, type TableField, type TableFields } from '../../../../src/model/tables/define.ts'
+import {
+  commonFields,
+  coreFields,
+  type TableField,
+  type TableFields,
+} from '../../../../src/model/tables/define.ts'
 import { ValidationError } from '../../../../src/model/tables/errors.ts'
 import { type Shape, validate, type WriteMode } from '../../../../src/model/tables/validate.ts'
 
 const id = '4d924084-1adb-40a5-c042-63b19db421d1'
 const create: WriteMode = { mode: 'create' }
+
+const site: Shape = {
+  fields: {
+    ...coreFields,
+    name: { type: 'string' },
+    host: { type: 'string', check: (host) => ({ value: String(host).toLowerCase() }) },
+    url: { type: 'url', required: true },
+    enabled: { type: 'boolean', default: true },
+  },
+}
+const consumer: Shape = {
+  fields: { ...coreFields, username: { type: 'string' }, custom_id: { type: 'string' } },
+  atLeastOneOf: ['custom_id', 'username'],
+}
 
 function check(shape: Shape, input: JsonObject, task: WriteMode = create): Row {
   return validate(shape, input, task, systemRandom)
@@ -114,9 +130,6 @@ describe('validate', () => {
       const long = '1'.repeat(2_000_000)
       expect(error({ type: 'number' }, `${long}x`)).to.equal('it is not a number')
       expect(error({ type: 'url' }, `http://${long} `.concat('x'))).to.equal('it is not a url')
-      expect(errorsOf(api, { request_host: `a.${long}-`, upstream_url: 'http://a.com' })).to.have.keys(
-        'request_host',
-      )
     })
   })
 
@@ -179,8 +192,8 @@ describe('validate', () => {
     })
 
     it('reports each error once, also in a full replacement', () => {
-      const errors = errorsOf(api, { id, created_at: 1, request_host: 'a.com' }, { mode: 'replace' })
-      expect(errors).to.deep.equal({ upstream_url: 'upstream_url is required' })
+      const errors = errorsOf(site, { id, created_at: 1, host: 'a.com' }, { mode: 'replace' })
+      expect(errors).to.deep.equal({ url: 'url is required' })
     })
   })
 
@@ -380,18 +393,18 @@ describe('validate', () => {
 
   describe('a replacement', () => {
     it('requires created_at if the entity does, checks it and ignores it', () => {
-      const input = { id, request_host: 'a.com', upstream_url: 'http://a.com' }
-      expect(errorsOf(api, input, { mode: 'replace' })).to.deep.equal({
+      const input = { id, host: 'a.com', url: 'http://a.com' }
+      expect(errorsOf(site, input, { mode: 'replace' })).to.deep.equal({
         created_at: 'created_at is required',
       })
-      expect(errorsOf(api, { ...input, created_at: 'x' }, { mode: 'replace' })).to.deep.equal({
+      expect(errorsOf(site, { ...input, created_at: 'x' }, { mode: 'replace' })).to.deep.equal({
         created_at: 'created_at is not a timestamp',
       })
-      expect(check(api, { ...input, created_at: '5' }, { mode: 'replace' })).not.to.have.property(
+      expect(check(site, { ...input, created_at: '5' }, { mode: 'replace' })).not.to.have.property(
         'created_at',
       )
       const current: Row = { id, created_at: 1000 }
-      expect(check(api, { ...input, created_at: 5 }, { mode: 'replace', current }).created_at).to.equal(1000)
+      expect(check(site, { ...input, created_at: 5 }, { mode: 'replace', current }).created_at).to.equal(1000)
     })
 
     it('unsets missing attributes', () => {
@@ -424,15 +437,15 @@ describe('validate', () => {
 
     it('becomes a row or is rejected as invalid', () => {
       const json = fc.jsonValue() as fc.Arbitrary<Json>
-      const names = fc.constantFrom(...Object.keys(api.fields), '__proto__', 'constructor', 'x')
+      const names = fc.constantFrom(...Object.keys(site.fields), '__proto__', 'constructor', 'x')
       fc.assert(
         fc.property(
           fc.dictionary(names, json),
           fc.constantFrom('create', 'patch', 'replace'),
           (input, mode) => {
-            const row = { id, created_at: 0, name: 'n', request_host: 'a.com', upstream_url: 'http://a.com' }
+            const row = { id, created_at: 0, name: 'n', host: 'a.com', url: 'http://a.com' }
             const task = mode === 'patch' ? { mode, current: row } : ({ mode } as WriteMode)
-            expect(errorsOf(api, input, task as WriteMode)).to.be.an('object')
+            expect(errorsOf(site, input, task as WriteMode)).to.be.an('object')
           },
         ),
       )
@@ -444,21 +457,16 @@ describe('validate', () => {
     const inputs = fc.record(
       {
         name: fc.stringMatching(/^[\w.~-]{1,20}$/),
-        request_host: fc.oneof(
-          label.map((a) => `${a}.com`),
-          label.map((a) => `*.${a}.org`),
-          label.map((a) => `${a}.*`),
-        ),
-        request_path: fc.array(label, { minLength: 1, maxLength: 3 }).map((parts) => `/${parts.join('/')}/`),
-        upstream_url: label.map((a) => ` https://${a}.com/x?y=1 `),
-        strip_request_path: fc.constantFrom(true, false, 'True', 'false'),
+        host: label.map((a) => `${a}.COM`),
+        url: label.map((a) => ` https://${a}.com/x?y=1 `),
+        enabled: fc.constantFrom(true, false, 'True', 'false'),
       },
-      { requiredKeys: ['request_host', 'upstream_url'] },
+      { requiredKeys: ['host', 'url'] },
     )
     fc.assert(
       fc.property(inputs, (input) => {
-        const row: Row = { ...check(api, input as JsonObject), id, created_at: 1000 }
-        const again = check(api, toReply(api, row), { mode: 'replace', current: row })
+        const row: Row = { ...check(site, input as JsonObject), id, created_at: 1000 }
+        const again = check(site, row, { mode: 'replace', current: row })
         expect(again).to.deep.equal(row)
       }),
     )

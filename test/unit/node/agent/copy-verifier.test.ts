@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import type { KeyPage } from '../../../../src/datastore/rows/store.ts'
-import { consumer } from '../../../../src/model/tables/consumer.ts'
 import { CopyVerifier, type CopyVerifierDeps } from '../../../../src/node/agent/copy-verifier.ts'
 import type { CopyCursor } from '../../../../src/reports/copy-comparison.ts'
+import { consumer } from '../../../support/model/tables.ts'
 
 describe('the steps that compare local copies', () => {
   it('make Postgres measure each large row only a few times', async () => {

@@ -1,12 +1,11 @@
 import { expect } from 'chai'
-import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { commonFields, defineEntity } from '../../../../src/model/tables/define.ts'
 import { sealedColumnsOf } from '../../../../src/node/host/sealed-columns.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 
 describe('the columns that the keyring encrypts', () => {
   it("include the shipped secrets, whole configurations and the cluster's secret, but no names or counters", () => {
-    const columns = sealedColumnsOf(kong08Plugins)
+    const columns = sealedColumnsOf([])
     expect(columns).to.deep.include({
       cluster: { secret: 'value' },
       gateway_keyauth_credentials: { key: 'key' },

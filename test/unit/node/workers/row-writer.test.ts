@@ -5,13 +5,13 @@ import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { ThreadRpc } from '../../../../src/base/threads/thread-rpc.ts'
-import { consumer } from '../../../../src/model/tables/consumer.ts'
 import { commonFields, defineEntity } from '../../../../src/model/tables/define.ts'
 import { createAgentClient } from '../../../../src/node/workers/agent-client.ts'
 import { rowWriter } from '../../../../src/node/workers/row-writer.ts'
 import type { Writer } from '../../../../src/plugins/api/host.ts'
 import { MemoryStore } from '../../../../src/testing/memory-store.ts'
 import { insertRow } from '../../../support/datastore/single-writes.ts'
+import { consumer } from '../../../support/model/tables.ts'
 import { noKeys } from '../../../support/permissive-options.ts'
 
 const code = defineEntity({
@@ -52,7 +52,8 @@ describe('writes of plugins', () => {
   })
   afterEach(() => close())
 
-  const names = () => store.rows('consumers').map(({ username, custom_id }) => `${username} ${custom_id}`)
+  const names = () =>
+    store.rows('gateway_consumers').map(({ username, custom_id }) => `${username} ${custom_id}`)
 
   it('update the row that matches all conditions, and publish it', async () => {
     expect(await writer.update(consumer, { username: 'bob', custom_id: '1' }, { custom_id: '2' })).equal(true)

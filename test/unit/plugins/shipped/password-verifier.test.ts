@@ -1,9 +1,10 @@
 // How basic-auth keeps and checks passwords, without a gateway.
+
 import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
-import { basicauthCredential } from '../../../../src/kong08/plugins/basic-auth-credential.ts'
+import { tableOf } from '../../../../src/model/stored.ts'
 import {
   dummyHash,
   hashDigest,
@@ -15,6 +16,7 @@ import {
 } from '../../../../src/model/tables/password-hash.ts'
 import type { Writer } from '../../../../src/plugins/api/host.ts'
 import { Refusal } from '../../../../src/plugins/api/plugin.ts'
+import { basicauthCredentials } from '../../../../src/plugins/shipped/basic-auth/basicauth-credentials.ts'
 import { PasswordVerifier } from '../../../../src/plugins/shipped/basic-auth/password-verifier.ts'
 import { noWriter } from '../../../../src/testing/standalone-host.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
@@ -94,7 +96,7 @@ describe('password hashes', () => {
 })
 
 describe('PasswordVerifier', () => {
-  const consumer_id = '4c5d0a3e-1111-4111-8111-111111111111'
+  const consumer = '4c5d0a3e-1111-4111-8111-111111111111'
   let passwords: PasswordVerifier
   let clock: ManualClock
   let lines: { sentence: string; fields: LogFields }[]
@@ -116,13 +118,13 @@ describe('PasswordVerifier', () => {
     }
     const host = { clock, logger: collect(lines), random: systemRandom, counters: testCounters(), writer }
     passwords = new PasswordVerifier(host, {
-      entity: basicauthCredential,
-      owner: 'consumer_id',
+      entity: tableOf(basicauthCredentials),
+      owner: 'consumer',
       rehash: (password) => hashPassword(password, systemRandom),
     })
   })
 
-  const row = (password: string | null): Row => ({ id: 'row', consumer_id, username: 'bob', password })
+  const row = (password: string | null): Row => ({ id: 'row', consumer, username: 'bob', password })
 
   it('hashes a password once and returns later results synchronously, right or wrong', async () => {
     const credential = row(cheapHash('sesame'))
@@ -177,24 +179,24 @@ describe('PasswordVerifier', () => {
 
   describe('with a SHA-1 hash of Kong 0.8', () => {
     it('accepts the password synchronously and replaces the hash if the row is unchanged @slow', async () => {
-      const old = oldHash('sesame', consumer_id)
+      const old = oldHash('sesame', consumer)
       expect(passwords.isRight(row(old), 'bob', 'sesame')).equal(true)
       expect(passwords.isRight(row(old), 'bob', 'sesame')).equal(true)
       await passwords.stop()
       expect(updates).length(1)
       const [entity, where, values] = updates[0] as (typeof updates)[number]
-      expect([entity.name, where]).deep.equal(['basicauth_credentials', { id: 'row', password: old }])
+      expect([entity.name, where]).deep.equal(['gateway_basicauth_credentials', { id: 'row', password: old }])
       expect(await passwords.isRight(row(String(values.password)), 'bob', 'sesame')).equal(true)
     })
 
     it('keeps the hash after a wrong password', async () => {
-      expect(await passwords.isRight(row(oldHash('sesame', consumer_id)), 'bob', 'wrong')).equal(false)
+      expect(await passwords.isRight(row(oldHash('sesame', consumer)), 'bob', 'wrong')).equal(false)
       await passwords.stop()
       expect(updates).length(0)
     })
 
     it('accepts the password if the write fails, and retries after ten seconds @slow', async () => {
-      const credential = row(oldHash('sesame', consumer_id))
+      const credential = row(oldHash('sesame', consumer))
       fails = true
       const use = async () => {
         expect(passwords.isRight(credential, 'bob', 'sesame')).equal(true)

@@ -1,13 +1,13 @@
 import { expect } from 'chai'
-import type { JsonObject } from '../../../../src/base/json.ts'
-import { systemRandom } from '../../../../src/base/random.ts'
-import { describeSchema } from '../../../../src/kong08/admin/field-document.ts'
-import { toReply } from '../../../../src/kong08/admin/row-reply.ts'
-import { api } from '../../../../src/kong08/entities/api.ts'
-import { consumer } from '../../../../src/model/tables/consumer.ts'
-import { commonFields, defineEntity, type Table } from '../../../../src/model/tables/define.ts'
-import { ValidationError } from '../../../../src/model/tables/errors.ts'
-import { validate } from '../../../../src/model/tables/validate.ts'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { describeSchema } from '../../../src/kong08/admin/field-document.ts'
+import { toReply } from '../../../src/kong08/admin/row-reply.ts'
+import { api } from '../../../src/kong08/entities/api.ts'
+import { consumer } from '../../../src/model/tables/consumer.ts'
+import { commonFields, type Table } from '../../../src/model/tables/define.ts'
+import { ValidationError } from '../../../src/model/tables/errors.ts'
+import { validate } from '../../../src/model/tables/validate.ts'
 
 function check(entity: Table, input: JsonObject): JsonObject {
   try {
@@ -151,26 +151,6 @@ describe('consumer entity', () => {
     const text = "At least a 'custom_id' or a 'username' must be specified"
     expect(check(consumer, {})).to.deep.equal({ username: text, custom_id: text })
     expect(check(consumer, { custom_id: 'x' })).to.deep.equal({ username: null, custom_id: 'x' })
-  })
-})
-
-describe('defineEntity', () => {
-  const counts: Table = {
-    name: 'counts',
-    fields: { value: { type: 'number' }, over_at: { type: 'timestamp' } },
-    lookups: [],
-    logged: false,
-    expires: 'over_at',
-  }
-
-  it('requires an id for rows in the event log, and an attribute for the expiry time', () => {
-    expect(defineEntity(counts)).to.equal(counts)
-    expect(() => defineEntity({ ...counts, logged: true })).to.throw(
-      'entity counts: requires an id attribute',
-    )
-    const logged = { ...counts, fields: { ...counts.fields, ...commonFields }, logged: true }
-    expect(defineEntity(logged)).to.equal(logged)
-    expect(() => defineEntity({ ...counts, expires: 'end' })).to.throw('end is not one of its attributes')
   })
 })
 

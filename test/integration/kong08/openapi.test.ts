@@ -1,5 +1,6 @@
 // Compares the OpenAPI specification with the Admin API: every documented endpoint exists, and every
 // documented input is accepted.
+
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js'
 import formats from 'ajv-formats'
@@ -9,7 +10,8 @@ import { createRouter } from '../../../src/kong08/admin/admin.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
-import { flattened, type Reply, sendAs, startAdmin, startAdminOnPostgres } from '../../support/admin/admin.ts'
+import { flattened, sendAs, startAdmin, startAdminOnPostgres } from '../../support/admin/admin.ts'
+import type { Reply } from '../../support/admin/test-admin.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 
 type Schema = JsonObject
