@@ -1,4 +1,5 @@
 // A datastore that is restored elsewhere, while nodes of the original run and can be reached.
+
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -6,6 +7,7 @@ import pg from 'pg'
 import { dropDatabase } from '../../support/datastore/postgres.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 describe('copy of a datastore', () => {
@@ -50,9 +52,8 @@ describe('copy of a datastore', () => {
   const startCopied = () =>
     NodeProcess.start({ ...group.database, database: `${group.database.database}_copy` })
   const members = async (node: NodeProcess): Promise<string[]> =>
-    (await node.ask('GET', '/cluster')).body.data.map(({ name }: { name: string }) => name)
-  const write = (node: NodeProcess, name: string) =>
-    node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: group.upstream.url })
+    (await node.askGateway('GET', '/cluster')).body.data.map(({ name }: { name: string }) => name)
+  const write = (node: NodeProcess, name: string) => addRoute(node, name, group.upstream.url)
 
   // This test runs first, since the next one turns the copy into a separate cluster.
   it('rejects connections between a copy with the same identity and the original', async () => {
@@ -63,8 +64,8 @@ describe('copy of a datastore', () => {
     expect(await members(original)).to.have.length(1)
     expect((await write(original, 'one')).headers.get('x-troop-applied')).to.equal('1/1')
     const [name] = await members(original)
-    expect((await copied.ask('DELETE', `/cluster?name=${name}`)).status).to.equal(200)
-    expect((await original.ask('GET', '/cluster')).body.data[0]).to.include({ name, status: 'alive' })
+    expect((await copied.askGateway('DELETE', `/cluster?name=${name}`)).status).to.equal(200)
+    expect((await original.askGateway('GET', '/cluster')).body.data[0]).to.include({ name, status: 'alive' })
   })
 
   it('forms a separate cluster on a copy', async () => {
@@ -103,7 +104,7 @@ describe('copy of a datastore', () => {
     await group.database.query(`update cluster set id = 'another', secret = ${secret}`)
     const second = await group.start()
     await eventually(async () =>
-      expect((await second.ask('GET', '/cluster?status=alive')).body.total).to.equal(2),
+      expect((await second.askGateway('GET', '/cluster?status=alive')).body.total).to.equal(2),
     )
     expect((await write(second, 'three')).headers.get('x-troop-applied')).to.equal('2/2')
   })

@@ -18,6 +18,7 @@ import { type TestDatabase, testDatabase } from '../../support/datastore/postgre
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { noKeys } from '../../support/permissive-options.ts'
 import { until } from '../../support/wait.ts'
 
@@ -79,7 +80,7 @@ describe('full disk', () => {
     await makeRoom(dir)
     await node.launch()
     await fill(dir)
-    await node.ask('POST', '/apis', { name: 'a', request_path: '/', upstream_url: upstream.url })
+    await addRoute(node, 'a', upstream.url, { paths: ['/'] })
     expect((await node.call('/')).status).to.equal(200)
     node.signal('SIGHUP')
     await node.logged(/"msg":"reloaded"/)
@@ -99,7 +100,7 @@ describe('full disk', () => {
     await fill(dir)
     node.signal('SIGCONT')
     await started
-    expect((await node.ask('GET', '/ready')).status).to.equal(200)
+    expect((await node.askGateway('GET', '/ready')).status).to.equal(200)
     await makeRoom(dir)
     await until(async () => (await isServing(workingDirAt(dir).controlFile, systemClock)) === true)
   })
@@ -110,7 +111,7 @@ describe('full disk', () => {
     const dir = (await mountSmall(4096)) as string
     const { receiptFile, controlFile } = workingDirAt(dir)
     node = await NodeProcess.start({ ...database, port: wire.port }, { working_dir: dir })
-    await node.ask('POST', '/apis', { name: 'kept', request_path: '/kept', upstream_url: upstream.url })
+    await addRoute(node, 'kept', upstream.url)
     await until(
       async () => !!(await readReceipt(receiptFile, await readCopyId(controlFile), noKeys()))?.leaseEndsAt,
     )
@@ -137,15 +138,15 @@ describe('full disk', () => {
     await mkdir(join(running.dir, 'work'))
     await symlink(dir, join(running.dir, 'work', 'copy'))
     const post = async (path: string, body: JsonObject) =>
-      expect((await running.ask('POST', path, body)).status).to.equal(201)
+      expect((await running.askGateway('POST', path, body)).status).to.equal(201)
     const expectNewKeyToWork = async (key: string) => {
       await post('/consumers/bob/key-auth', { key })
       const calls = [key, `not-${key}`].map((one) => running.call(`/keys?apikey=${one}`))
-      expect((await Promise.all(calls)).map(({ status }) => status)).to.deep.equal([200, 403])
+      expect((await Promise.all(calls)).map(({ status }) => status)).to.deep.equal([200, 401])
     }
     await running.launch()
-    await post('/apis', { name: 'keys', request_path: '/keys', upstream_url: upstream.url })
-    await post('/apis/keys/plugins', { name: 'key-auth' })
+    await addRoute(running, 'keys', upstream.url)
+    await post('/routes/keys/plugins', { name: 'key-auth' })
     await post('/consumers', { username: 'bob' })
     await running.logged(/local copy is complete/)
     await fill(dir)
@@ -170,16 +171,11 @@ describe('full disk', () => {
     if (account) await chown(dir, account.uid, account.gid)
     const tablespace = `small_${database.database}`
     await database.query(`create tablespace ${tablespace} location '${dir}'`)
-    for (const table of ['apis', 'events'])
+    for (const table of ['gateway_routes', 'events'])
       await database.query(`alter table ${table} set tablespace ${tablespace}`)
     node = await NodeProcess.start(database)
     const running = node
-    const write = (i: number) =>
-      running.ask('POST', '/apis', {
-        name: `b${i}`,
-        request_path: `/b${i}`,
-        upstream_url: `${upstream.url}/${'x'.repeat(2000)}`,
-      })
+    const write = (i: number) => addRoute(running, `b${i}`, `${upstream.url}/${'x'.repeat(2000)}`)
     expect((await write(0)).status).to.equal(201)
     await database.query('create table filler (text text) tablespace '.concat(tablespace))
     const filled = database.query(
@@ -193,7 +189,7 @@ describe('full disk', () => {
       503,
       'The datastore has no room left on its disk; nothing was changed',
     ])
-    const condition = async () => (await running.ask('GET', '/health')).body.datastore.condition
+    const condition = async () => (await running.askGateway('GET', '/health')).body.datastore.condition
     const heartbeat = async () =>
       String((await database.query('select last_seen::text from nodes'))[0].last_seen)
     const last = await heartbeat()
@@ -206,10 +202,10 @@ describe('full disk', () => {
       node.configPath,
     ])
     expect(status.stdout + status.stderr).to.include('the database has no room left on its disk')
-    expect((await node.ask('GET', '/health')).status).to.equal(200)
-    expect((await node.ask('GET', '/apis/b0')).status).to.equal(200)
+    expect((await node.askGateway('GET', '/health')).status).to.equal(200)
+    expect((await node.askGateway('GET', '/routes/b0')).status).to.equal(200)
     expect((await node.call('/b0')).status).to.equal(200)
-    expect((await node.ask('GET', '/ready')).status).to.equal(200)
+    expect((await node.askGateway('GET', '/ready')).status).to.equal(200)
     await database.query('drop table filler')
     expect((await write(i)).status).to.equal(201)
     expect((await node.call(`/b${i}`)).status).to.equal(200)
@@ -222,10 +218,10 @@ describe('full disk', () => {
     expect([applied.status, applied.body.message]).to.deep.equal([503, refused.body.message])
     expect(await condition()).to.equal('full')
     execFileSync('mount', ['-o', 'remount,size=8m', dir])
-    await database.query(`delete from apis where name = 'b0'`)
+    await database.query(`delete from gateway_routes where name = 'b0'`)
     await until(async () => (await condition()) === undefined)
     await node.remove()
-    for (const table of ['apis', 'events'])
+    for (const table of ['gateway_routes', 'events'])
       await database.query(`alter table ${table} set tablespace pg_default`)
     await database.query(`drop tablespace ${tablespace}`)
   })

@@ -395,13 +395,10 @@ describe('command line', () => {
       const asked = Promise.withResolvers<ServerResponse>()
       upstream.answer = (_, response) => asked.resolve(response)
       const { listeners } = (await line.status()).status
-      const api = { name: 'held', request_path: '/held', upstream_url: upstream.url }
-      await fetch(`http://${listeners.admin_api_listen}/apis/held`, { method: 'DELETE' })
-      await fetch(`http://${listeners.admin_api_listen}/apis`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify(api),
-      })
+      const put = (path: string, fields: Record<string, string>) =>
+        fetch(`http://${listeners.admin_listen}${path}`, { method: 'PUT', body: new URLSearchParams(fields) })
+      await put('/services/held', { url: upstream.url })
+      await put('/services/held/routes/held', { paths: '/held' })
       const response = fetch(`http://${listeners.proxy_listen}/held`)
       const held = await asked.promise
       return { response, upstream, finish: () => held.end('done') }

@@ -1,5 +1,6 @@
 // Real nodes on real sockets: they discover each other and agree on the membership. When a write returns,
 // every node has the change, or the response lists the nodes that lag.
+
 import { execFile, spawn } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
@@ -10,6 +11,7 @@ import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { untilAllNodesCounted } from '../../support/node/recovery.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 /** Runs the command line to completion. */
@@ -34,7 +36,9 @@ describe('cluster', () => {
 
   /** Returns the sorted member statuses as one node sees them. */
   const statuses = async (node: NodeProcess) =>
-    (await node.ask('GET', '/cluster')).body.data.map(({ status }: { status: string }) => status).sort()
+    (await node.askGateway('GET', '/cluster')).body.data
+      .map(({ status }: { status: string }) => status)
+      .sort()
   const agree = async (of: readonly NodeProcess[], ...wanted: string[]) => {
     for (const node of of) await until(async () => String(await statuses(node)) === String(wanted))
   }
@@ -46,8 +50,8 @@ describe('cluster', () => {
     ])
     return row.name as string
   }
-  const addApi = (node: NodeProcess, name: string, headers: Record<string, string> = {}) =>
-    node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: upstream.url }, headers)
+  const add = (node: NodeProcess, name: string, headers: Record<string, string> = {}) =>
+    addRoute(node, name, upstream.url, {}, headers)
 
   describe('of three nodes', () => {
     let one: NodeProcess
@@ -71,12 +75,12 @@ describe('cluster', () => {
       for (let i = 0; i < 80; i++) {
         const writer = nodes[i % 3] as NodeProcess
         const others = nodes.filter((node) => node !== writer)
-        const written = await addApi(writer, `api-${i}`)
+        const written = await add(writer, `route-${i}`)
         expect(written.headers.get('x-troop-applied')).to.equal('3/3')
         expect(written.headers.has('x-troop-lagging')).to.equal(false)
-        for (const node of others) expect((await node.call(`/api-${i}`)).status).to.equal(200)
-        await writer.ask('DELETE', `/apis/api-${i}`)
-        for (const node of others) expect((await node.call(`/api-${i}`)).status).to.equal(404)
+        for (const node of others) expect((await node.call(`/route-${i}`)).status).to.equal(200)
+        await writer.askGateway('DELETE', `/routes/route-${i}`)
+        for (const node of others) expect((await node.call(`/route-${i}`)).status).to.equal(404)
       }
     })
 
@@ -84,8 +88,9 @@ describe('cluster', () => {
       const writers = Array.from({ length: 8 }, async (_, w) => {
         const writer = nodes[w % 3] as NodeProcess
         for (let i = 0; i < 15; i++) {
-          const name = `w${w}-${i}`
-          expect((await addApi(writer, name)).headers.get('x-troop-applied')).to.equal('3/3')
+          // No name is a prefix of another, whose route would then match too.
+          const name = `w${w}-${i}-x`
+          expect((await add(writer, name)).headers.get('x-troop-applied')).to.equal('3/3')
           for (const node of nodes) expect((await node.call(`/${name}`)).status).to.equal(200)
         }
       })
@@ -95,8 +100,9 @@ describe('cluster', () => {
     it('reports a node that was paused for ten seconds as lagging, and serves nothing older than it has acknowledged', async () => {
       const version = async (node: NodeProcess) =>
         Number(/^\/v(\d+)/.exec((await node.call('/still')).body.url)?.[1])
-      const change = (i: number) => one.ask('PATCH', '/apis/still', { upstream_url: `${upstream.url}/v${i}` })
-      await addApi(one, 'still')
+      const change = (i: number) =>
+        one.askGateway('PATCH', '/services/still', { url: `${upstream.url}/v${i}` })
+      await add(one, 'still')
       expect((await change(1)).headers.get('x-troop-applied')).to.equal('3/3')
       const name = await nameOf(three)
       const before = await rejoins()
@@ -135,26 +141,29 @@ describe('cluster', () => {
     }
 
     it('returns without waiting for other nodes with X-Troop-Wait: none', async () => {
-      const { headers } = await addApi(one, 'unawaited', { 'x-troop-wait': 'none' })
+      const { headers } = await add(one, 'unawaited', { 'x-troop-wait': 'none' })
       expect(headers.get('x-troop-position')).to.match(/^\d+$/)
       expect(headers.get('x-troop-applied')).to.match(/^[123]\/3$/)
     })
 
     it('readmits a force-removed node that still runs, in a new generation', async () => {
       const { length } = two.output
-      await one.ask('DELETE', `/cluster?name=${encodeURIComponent(await nameOf(two))}`)
+      await one.askGateway('DELETE', `/cluster?name=${encodeURIComponent(await nameOf(two))}`)
       await two.logged(/it has registered anew/, length)
       await agree(nodes, ...alive(3))
-      expect((await addApi(one, 'taken-back')).headers.get('x-troop-applied')).to.equal('3/3')
+      expect((await add(one, 'taken-back')).headers.get('x-troop-applied')).to.equal('3/3')
     })
 
     it('detects a killed node, and revalidates all caches when it returns', async () => {
-      await addApi(one, 'guarded')
-      const { body } = await one.ask('POST', '/apis/guarded/plugins', { name: 'key-auth' })
-      const keys = ['ALL_APIS_BY_DIC', `plugins:key-auth:${body.api_id}`]
-      const shown = async (node: NodeProcess, key: string) => (await node.ask('GET', `/cache/${key}`)).status
+      await add(one, 'guarded')
+      await one.askGateway('POST', '/routes/guarded/plugins', { name: 'key-auth' })
+      const { body } = await one.askGateway('POST', '/consumers', { username: 'bob' })
+      await one.askGateway('POST', '/consumers/bob/key-auth', { key: 'sesame' })
+      const keys = ['gateway_keyauth_credentials_key:sesame', `gateway_consumers_id:${body.id}`]
+      const shown = async (node: NodeProcess, key: string) =>
+        (await node.askGateway('GET', `/cache/${key}`)).status
       const areCached = async (node: NodeProcess) => {
-        expect((await node.call('/guarded')).status).to.equal(401)
+        expect((await node.call('/guarded?apikey=sesame')).status).to.equal(200)
         return (await Promise.all(keys.map((key) => shown(node, key)))).every((status) => status === 200)
       }
       // The node that came back before may still make the others revalidate their caches.
@@ -166,7 +175,7 @@ describe('cluster', () => {
       for (const node of nodes)
         for (const key of keys) await eventually(async () => expect(await shown(node, key)).to.equal(404))
       await agree(nodes, ...alive(3))
-      for (const node of nodes) expect((await node.call('/guarded')).status).to.equal(401)
+      for (const node of nodes) expect((await node.call('/guarded?apikey=sesame')).status).to.equal(200)
     })
 
     it('shows members and positions in commands and metrics', async () => {
@@ -176,11 +185,11 @@ describe('cluster', () => {
       const listed = JSON.parse((await ofOne('members', '--json')).stdout)
       expect(listed.map(({ status }: { status: string }) => status)).to.deep.equal(alive(3))
 
-      const written = Number((await addApi(one, 'listed')).headers.get('x-troop-position'))
+      const written = Number((await add(one, 'listed')).headers.get('x-troop-position'))
       const { head, members } = JSON.parse((await ofOne('positions', '--json')).stdout)
       expect(head).to.equal(written)
       for (const member of members) expect(member).to.include({ applied: written, lag: 0 })
-      const { body } = await two.ask('GET', '/cluster/positions')
+      const { body } = await two.askGateway('GET', '/cluster/positions')
       expect(body).to.include({ head: written, total: 3 })
       // The change was counted once, for whichever delivery path was fastest.
       for (const { propagation } of body.data) expect(Object.values(propagation)[0]).to.be.at.least(0)
@@ -194,13 +203,13 @@ describe('cluster', () => {
       expect(right, right.stdout + right.stderr).to.include({ code: 0 })
       // This change bypasses the event log, so no node can detect it until a verification is requested.
       await database.query(
-        `begin; alter table apis disable trigger log_change; update apis set upstream_url = upstream_url || '/elsewhere'
-         where name = 'listed'; alter table apis enable always trigger log_change; commit`,
+        `begin; alter table gateway_services disable trigger log_change; update gateway_services set path = '/elsewhere'
+         where name = 'listed'; alter table gateway_services enable always trigger log_change; commit`,
       )
       for (const node of nodes) expect((await node.call('/listed')).body.url).not.to.include('/elsewhere')
       const wrong = await ofOne('verify')
       expect(wrong).to.include({ code: 1 })
-      expect(wrong.stdout).to.match(/apis/)
+      expect(wrong.stdout).to.match(/services/)
       for (const node of nodes) expect((await node.call('/listed')).body.url).to.include('/elsewhere')
       expect(await ofOne('verify')).to.include({ code: 0 })
 
@@ -248,19 +257,19 @@ describe('cluster', () => {
       two.signal('SIGTERM')
       expect(await two.ended()).to.equal(0)
       await agree([one, three], 'alive', 'alive', 'left')
-      expect((await addApi(one, 'of-two')).headers.get('x-troop-applied')).to.equal('2/2')
+      expect((await add(one, 'of-two')).headers.get('x-troop-applied')).to.equal('2/2')
 
       three.signal('SIGKILL')
       await three.ended()
       await agree([one], 'alive', 'failed', 'left')
       const name = encodeURIComponent(await nameOf(three))
-      expect((await one.ask('DELETE', `/cluster?name=${name}`)).status).to.equal(200)
+      expect((await one.askGateway('DELETE', `/cluster?name=${name}`)).status).to.equal(200)
       await agree([one], 'alive', 'left', 'left')
-      expect((await addApi(one, 'of-one')).headers.get('x-troop-applied')).to.equal('1/1')
-      expect((await one.ask('DELETE', `/cluster/nodes/${name}`)).status).to.equal(200)
-      expect((await one.ask('DELETE', '/cluster?name=nobody')).status).to.equal(404)
-      expect((await one.ask('DELETE', '/cluster/nodes/nobody')).status).to.equal(404)
-      expect((await one.ask('DELETE', '/cluster')).status).to.equal(400)
+      expect((await add(one, 'of-one')).headers.get('x-troop-applied')).to.equal('1/1')
+      expect((await one.askGateway('DELETE', `/cluster/nodes/${name}`)).status).to.equal(200)
+      expect((await one.askGateway('DELETE', '/cluster?name=nobody')).status).to.equal(404)
+      expect((await one.askGateway('DELETE', '/cluster/nodes/nobody')).status).to.equal(404)
+      expect((await one.askGateway('DELETE', '/cluster')).status).to.equal(400)
     })
   })
 
@@ -275,14 +284,14 @@ describe('cluster', () => {
       expect(await statuses(two)).to.deep.equal(['alive'])
       expect(await database.query('select name from nodes')).to.have.length(2)
       // The other node is registered but not connected, so a write cannot be confirmed by all nodes.
-      expect((await addApi(one, 'a')).headers.get('x-troop-applied')).to.equal('1/2')
+      expect((await add(one, 'a')).headers.get('x-troop-applied')).to.equal('1/2')
       const [first, second] = [await nameOf(one), await nameOf(two)]
       const unreached = await troop('cluster', 'reachability', '-c', one.configPath)
       expect(unreached).to.include({ code: 1 })
       expect(unreached.stdout).to.include(`[ERR] ${first} does not reach ${second}: it does not know it\n`)
       expect(unreached.stdout).to.include(`[ERR] ${second} does not reach ${first}: it could not be asked: `)
       const [, address] = /"cluster_listen":"([^"]+)"/.exec(two.output) as RegExpExecArray
-      expect((await one.ask('POST', '/cluster', { address: address as string })).status).to.equal(200)
+      expect((await one.askGateway('POST', '/cluster', { address: address as string })).status).to.equal(200)
       await agree(nodes, ...alive(2))
     })
 
@@ -294,7 +303,7 @@ describe('cluster', () => {
       ]
       await one.logged(/"msg":"(a stranger was|.*refused)/)
       expect(await statuses(one)).not.to.deep.equal(alive(2))
-      expect((await addApi(two, 'a')).headers.get('x-troop-applied')).to.equal('1/2')
+      expect((await add(two, 'a')).headers.get('x-troop-applied')).to.equal('1/2')
     })
   })
 })

@@ -1,11 +1,13 @@
 // Read-your-writes across nodes: real nodes on one datastore, with writes through one node and reads through
 // another.
+
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const rounds = 50
@@ -34,9 +36,9 @@ describe('X-Troop-Min-Position', () => {
     const settings = { workers: 2, proxy: { min_position_wait: patientWait } }
     one = await group.start(settings)
     two = await group.start({ ...settings, postgres: { host, port: wire.port, user, password, database } })
-    await eventually(async () => expect((await one.ask('GET', '/cluster')).body.total).to.equal(2))
+    await eventually(async () => expect((await one.askGateway('GET', '/cluster')).body.total).to.equal(2))
     const { url } = group.upstream
-    await write('POST', '/apis', { name: 'sql', request_path: '/sql', upstream_url: url })
+    await addRoute(one, 'sql', url)
   })
   after(async () => {
     await group.remove()
@@ -51,14 +53,14 @@ describe('X-Troop-Min-Position', () => {
   /** Writes through the first node without waiting for other nodes; resolves with the position. */
   async function write(method: string, path: string, body: object = {}): Promise<string> {
     const headers = { 'content-type': 'application/json', 'x-troop-wait': 'none' }
-    const written = await fetch(`${one.admin}${path}`, { method, headers, body: JSON.stringify(body) })
+    const written = await fetch(`${one.gatewayAdmin}${path}`, { method, headers, body: JSON.stringify(body) })
     expect(written.ok, `${method} ${path}: ${written.status}`).to.equal(true)
     return written.headers.get('x-troop-position') as string
   }
 
   /** Writes directly to the datastore, so that no node pushes the change to the others. */
-  async function writeBySql(name: string, url: string): Promise<string> {
-    await group.database.query('update apis set upstream_url = $2 where name = $1', [name, url])
+  async function writeBySql(name: string, path: string): Promise<string> {
+    await group.database.query('update gateway_services set path = $2 where name = $1', [name, path])
     const [head] = await group.database.query('select max(position)::text as position from events')
     return head.position
   }
@@ -74,22 +76,22 @@ describe('X-Troop-Min-Position', () => {
 
   it('includes a write in every response of another node, over many writes that did not wait', async () => {
     const { url } = group.upstream
+    await write('POST', '/services', { name: 'a', url })
     for (let i = 0; i < rounds; i++) {
-      const added = await write('POST', '/apis', { name: 'a', request_path: '/a', upstream_url: url })
+      const added = await write('POST', '/services/a/routes', { name: 'a', paths: ['/a'], strip_path: false })
       expect((await two.call('/a', from(added))).status).to.equal(200)
-      const changed = await write('PATCH', '/apis/a', { upstream_url: `${url}/${i}` })
+      const changed = await write('PATCH', '/services/a', { url: `${url}/${i}` })
       expect((await two.call('/a', from(changed))).body.url).to.equal(`/${i}/a`)
-      const guarded = await write('POST', '/apis/a/plugins', { name: 'key-auth' })
+      const guarded = await write('POST', '/routes/a/plugins', { name: 'key-auth' })
       expect((await two.call('/a', from(guarded))).status).to.equal(401)
-      const removed = await write('DELETE', '/apis/a')
+      const removed = await write('DELETE', '/routes/a')
       expect((await two.call('/a', from(removed))).status).to.equal(404)
     }
   })
 
   it('includes a write by SQL in every response, without pushes', async () => {
-    const { url } = group.upstream
     for (let i = 0; i < rounds; i++) {
-      const position = await writeBySql('sql', `${url}/${i}`)
+      const position = await writeBySql('sql', `/${i}`)
       const calls = [one, two, one, two].map((node) => node.call('/sql', from(position)))
       for (const { body } of await Promise.all(calls)) expect(body.url).to.equal(`/${i}/sql`)
     }
@@ -137,10 +139,10 @@ describe('X-Troop-Min-Position', () => {
     // Both workers see the route.
     for (let i = 0; i < 20; i++) await two.call('/sql', { headers: { connection: 'close' } })
     await wire.stop()
-    const pushed = await write('PATCH', '/apis/sql', { upstream_url: `${url}/pushed` })
+    const pushed = await write('PATCH', '/services/sql', { url: `${url}/pushed` })
     expect((await two.call('/sql', from(pushed))).body.url).to.equal('/pushed/sql')
     // Only the other node is notified of this change. It passes the change on when it is probed.
-    const heard = await writeBySql('sql', `${url}/heard`)
+    const heard = await writeBySql('sql', '/heard')
     await until(async () => {
       const { status, body } = await two.call('/sql', from(heard))
       if (status === 200) expect(body.url).to.equal('/heard/sql')

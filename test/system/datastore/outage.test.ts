@@ -28,8 +28,6 @@ describe('datastore outage', () => {
       await node.askGateway('POST', '/services', { name, url: upstream.url })
       await node.askGateway('POST', `/services/${name}/routes`, { name, paths: [`/${name}`] })
     }
-    // A node has all routes with their plugins from its start, but reads the plugins of an API on demand.
-    await node.ask('POST', '/apis', { name: 'old', request_path: '/old', upstream_url: upstream.url })
     await node.askGateway('POST', '/routes/guarded/plugins', { name: 'key-auth' })
     await node.askGateway('POST', '/consumers', { username: 'bob' })
     for (const key of ['warm', 'cold']) await node.askGateway('POST', '/consumers/bob/key-auth', { key })
@@ -57,11 +55,9 @@ describe('datastore outage', () => {
 
     expect((await node.call('/guarded?apikey=cold')).status).to.equal(503)
     expect((await node.call('/unseen')).status).to.equal(200)
-    expect((await node.call('/old')).status).to.equal(503)
     expect((await node.call('/guarded?apikey=cold')).text).to.match(/datastore/)
     const write = await node.askGateway('POST', '/consumers', { username: 'eve' })
     expect(write.status).to.equal(503)
-    expect((await node.ask('GET', '/apis')).status).to.equal(503)
     expect((await node.askGateway('GET', '/routes')).status).to.equal(503)
 
     await systemClock.sleep(outageMs - (systemClock.monotonic() - cutAt))
@@ -72,7 +68,6 @@ describe('datastore outage', () => {
     )
     await until(async () => (await node.call('/later')).status === 200)
     await until(async () => (await node.call('/guarded?apikey=cold')).status === 200)
-    expect((await node.call('/old')).status).to.equal(200)
     expect((await node.askGateway('POST', '/consumers', { username: 'eve' })).status).to.equal(201)
 
     const seen = await traffic.stop()

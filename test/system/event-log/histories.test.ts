@@ -1,5 +1,6 @@
 // How a cluster handles datastore failures: a lagging replica, a Postgres restart, and a log that loses its
 // newest events.
+
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -8,6 +9,7 @@ import { type TestDatabase, type TestServer, testServer } from '../../support/da
 import { copyData, startStandby } from '../../support/datastore/standby.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { untilAllNodesCounted, untilDatastoreResponds } from '../../support/node/recovery.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { eventually } from '../../support/wait.ts'
 
@@ -39,14 +41,13 @@ describe('cluster during datastore failures', () => {
     nodes.push(node)
     return node
   }
-  const addApi = (node: NodeProcess, name: string) =>
-    node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: upstream.url })
+  const add = (node: NodeProcess, name: string) => addRoute(node, name, upstream.url)
   const statusOf = async (node: NodeProcess, path: string) => (await node.call(path)).status
   let changes = 0
   /** Waits for both nodes, and expects that a change through `node` is complete. */
   const joined = async (node: NodeProcess) => {
     await untilAllNodesCounted(nodes)
-    const { headers, text } = await addApi(node, `joined-${++changes}`)
+    const { headers, text } = await add(node, `joined-${++changes}`)
     const clusterLog = nodes.flatMap(({ output }) => output.match(/"scope":"cluster".*/g) ?? [])
     const details = [text, headers.get('x-troop-lagging'), ...clusterLog].join('\n')
     expect(headers.get('x-troop-applied'), details).to.equal('2/2')
@@ -57,33 +58,33 @@ describe('cluster during datastore failures', () => {
     const { user, password, database: name } = database
     const read_url = `postgres://${user}:${password}@127.0.0.1:${port}/${name}`
     const [one, two] = [await start({ read_url }), await start({ read_url })]
-    await addApi(one, 'guarded')
-    await one.ask('POST', '/apis/guarded/plugins', { name: 'key-auth' })
-    await one.ask('POST', '/consumers', { username: 'bob' })
+    await add(one, 'guarded')
+    await one.askGateway('POST', '/routes/guarded/plugins', { name: 'key-auth' })
+    await one.askGateway('POST', '/consumers', { username: 'bob' })
     for (let i = 0; i < 60; i++) {
       const [writer, reader] = i % 2 ? [one, two] : [two, one]
-      const written = await writer.ask('POST', '/consumers/bob/key-auth', { key: `key-${i}` })
+      const written = await writer.askGateway('POST', '/consumers/bob/key-auth', { key: `key-${i}` })
       expect(written.headers.get('x-troop-applied')).to.equal('2/2')
       expect(await statusOf(reader, `/guarded?apikey=key-${i}`), `created ${i}`).to.equal(200)
       // This forces the next lookup to go to the datastore.
-      await reader.ask('DELETE', `/cache/keyauth_credentials:key-${i}`)
-      await writer.ask('DELETE', `/consumers/bob/key-auth/${written.body.id}`)
-      expect(await statusOf(reader, `/guarded?apikey=key-${i}`), `deleted ${i}`).to.equal(403)
+      await reader.askGateway('DELETE', `/cache/gateway_keyauth_credentials_key:key-${i}`)
+      await writer.askGateway('DELETE', `/consumers/bob/key-auth/${written.body.id}`)
+      expect(await statusOf(reader, `/guarded?apikey=key-${i}`), `deleted ${i}`).to.equal(401)
     }
   })
 
   it('serves traffic during a restart of Postgres, rejects writes, and accepts them again', async () => {
     const [one, two] = [await start(), await start()]
     await joined(one)
-    await addApi(one, 'b')
+    await add(one, 'b')
     for (const node of nodes) expect(await statusOf(node, '/b')).to.equal(200)
     const served = nodes.map((node) => new Traffic(node, ['/b']))
     const pids = nodes.map(({ pid }) => pid)
     await server.stop()
-    expect((await addApi(two, 'meanwhile')).status).to.equal(503)
+    expect((await add(two, 'meanwhile')).status).to.equal(503)
     await server.start()
     await untilDatastoreResponds(two)
-    expect((await addApi(two, 'after')).status).to.equal(201)
+    expect((await add(two, 'after')).status).to.equal(201)
     await eventually(async () => expect(await statusOf(one, '/after')).to.equal(200))
     for (const traffic of served) expect((await traffic.stop()).get('/b')).to.have.all.keys('200')
     expect(nodes.map(({ pid }) => pid)).to.deep.equal(pids)
@@ -93,14 +94,14 @@ describe('cluster during datastore failures', () => {
 
   it('detects that its datastore has lost the newest changes, and resynchronizes with it', async () => {
     const one = await start()
-    await addApi(one, 'kept')
+    await add(one, 'kept')
     const putBack = await copyData(server)
     // This node registers after the copy was made, so the restored datastore will lack its registration too.
     const two = await start()
     await joined(one)
-    for (const name of ['x', 'y', 'z']) await addApi(two, name)
-    await two.ask('POST', '/consumers', { username: 'bob' })
-    await two.ask('POST', '/consumers/bob/key-auth', { key: 'secret-of-bob' })
+    for (const name of ['x', 'y', 'z']) await add(two, name)
+    await two.askGateway('POST', '/consumers', { username: 'bob' })
+    await two.askGateway('POST', '/consumers/bob/key-auth', { key: 'secret-of-bob' })
     for (const node of nodes) expect(await statusOf(node, '/x')).to.equal(200)
     await putBack()
     for (const node of nodes) {
@@ -119,7 +120,7 @@ describe('cluster during datastore failures', () => {
     expect(lost + one.output).to.not.include('secret-of-bob')
     // New changes reuse the positions of the lost ones.
     await joined(two)
-    await addApi(one, 'w')
+    await add(one, 'w')
     for (const node of nodes) {
       await eventually(async () => expect(await statusOf(node, '/w')).to.equal(200))
       expect(await statusOf(node, '/x')).to.equal(404)

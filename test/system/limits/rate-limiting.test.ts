@@ -1,5 +1,6 @@
 // Rate limits on real nodes: over all threads of one, over several nodes, and through an outage of the
 // datastore.
+
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -9,6 +10,7 @@ import { type TestDatabase, type TestServer, testServer } from '../../support/da
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, type TestResponse } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 /** A plugin that terminates its thread when a request asks for that. */
@@ -43,9 +45,9 @@ const countdown = (limit: number) => Array.from({ length: limit }, (_, i) => lim
 const call = (node: NodeProcess, path: string, headers = {}) =>
   node.call(path, { headers: { connection: 'close', ...headers } })
 
-async function limitedApi(node: NodeProcess, name: string, url: string, config: JsonObject): Promise<void> {
-  await node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: url })
-  const made = await node.ask('POST', `/apis/${name}/plugins`, { name: 'rate-limiting', config })
+async function limitedRoute(node: NodeProcess, name: string, url: string, config: JsonObject): Promise<void> {
+  await addRoute(node, name, url)
+  const made = await node.askGateway('POST', `/routes/${name}/plugins`, { name: 'rate-limiting', config })
   expect(made.status).to.equal(201)
 }
 
@@ -58,7 +60,7 @@ describe('rate-limiting on real nodes', () => {
 
   it('grants exactly the limit to 1,000 concurrent requests with policy local, over all threads', async () => {
     const node = await group.start({ workers: 4 })
-    await limitedApi(node, 'local', group.upstream.url, { year: 100, policy: 'local' })
+    await limitedRoute(node, 'local', group.upstream.url, { year: 100, policy: 'local' })
     const answers = await Promise.all(Array.from({ length: 1000 }, () => call(node, '/local')))
     expect(statuses(answers)).to.deep.equal({ 200: 100, 429: 900 })
     expect(leftOf(answers, 'year')).to.deep.equal(countdown(100))
@@ -71,8 +73,8 @@ describe('rate-limiting on real nodes', () => {
     await node.configure({ workers: 4, custom_plugins: ['./plugins/fragile.mjs'] })
     node.signal('SIGHUP')
     await node.logged(/"msg":"reloaded"/)
-    await limitedApi(node, 'fragile', group.upstream.url, { year: 60, policy: 'local' })
-    await node.ask('POST', '/apis/fragile/plugins', { name: 'fragile' })
+    await limitedRoute(node, 'fragile', group.upstream.url, { year: 60, policy: 'local' })
+    await node.askGateway('POST', '/routes/fragile/plugins', { name: 'fragile' })
     const before = await Promise.all(Array.from({ length: 40 }, () => call(node, '/fragile')))
     expect(statuses(before)).to.deep.equal({ 200: 40 })
     await call(node, '/fragile', { 'x-die': '1' }).catch(() => undefined)
@@ -80,14 +82,14 @@ describe('rate-limiting on real nodes', () => {
     const after = await Promise.all(Array.from({ length: 40 }, () => call(node, '/fragile')))
     expect(statuses(after)).to.deep.equal({ 200: 19, 429: 21 })
     // Nodes without the plugin do not start while it is configured.
-    await node.ask('DELETE', '/apis/fragile')
+    await node.askGateway('DELETE', '/routes/fragile')
   })
 
-  it('applies one limit over all nodes by default', async () => {
+  it('applies one limit over all nodes with policy cluster', async () => {
     const [first] = group.nodes as [NodeProcess]
     const second = await group.start({ workers: 2 })
-    await limitedApi(first, 'shared', group.upstream.url, { year: 50 })
-    await limitedApi(first, 'turns', group.upstream.url, { month: 6, year: 8 })
+    await limitedRoute(first, 'shared', group.upstream.url, { year: 50, policy: 'cluster' })
+    await limitedRoute(first, 'turns', group.upstream.url, { month: 6, year: 8, policy: 'cluster' })
     const answers = await Promise.all(
       Array.from({ length: 300 }, (_, i) => call(i % 2 === 0 ? first : second, '/shared')),
     )
@@ -122,13 +124,13 @@ describe('rate-limiting on real nodes', () => {
 
   it('shows requests that one node has counted asynchronously soon on the other node', async () => {
     const [first, second] = group.nodes as [NodeProcess, NodeProcess]
-    await limitedApi(first, 'ahead', group.upstream.url, { year: 1000, async: true })
+    await limitedRoute(first, 'ahead', group.upstream.url, { year: 1000, policy: 'cluster', sync_rate: 0.1 })
     for (let i = 0; i < 20; i++) expect((await call(first, '/ahead')).status).to.equal(200)
     await until(async () => {
       const answer = await call(second, '/ahead')
       const [row] = await group.database.query(
         `select used[6]::int as used from ratelimiting_metrics
-         join apis on apis.id = api_id where apis.name = 'ahead'`,
+         join gateway_routes route on route.id = api_id where route.name = 'ahead'`,
       )
       return 1000 - Number(answer.headers.get('x-ratelimit-remaining-year')) >= 21 && row.used >= 21
     })
@@ -136,7 +138,11 @@ describe('rate-limiting on real nodes', () => {
 
   it('writes the remaining counts before a node stops', async () => {
     const [first, second] = group.nodes as [NodeProcess, NodeProcess]
-    await limitedApi(first, 'stopping', group.upstream.url, { year: 1000, async: true })
+    await limitedRoute(first, 'stopping', group.upstream.url, {
+      year: 1000,
+      policy: 'cluster',
+      sync_rate: 0.1,
+    })
     for (let i = 0; i < 30; i++) expect((await call(second, '/stopping')).status).to.equal(200)
     second.signal('SIGTERM')
     expect(await second.ended()).to.equal(0)
@@ -156,9 +162,9 @@ describe('rate-limiting during a datastore outage', () => {
     database = await server.database()
     upstream = await new Upstream().start()
     node = await NodeProcess.start(database, { workers: 2 })
-    await limitedApi(node, 'strict', upstream.url, { year: 100 })
-    await limitedApi(node, 'lenient', upstream.url, { year: 100, continue_on_error: true })
-    await limitedApi(node, 'local', upstream.url, { year: 60, policy: 'local' })
+    await limitedRoute(node, 'strict', upstream.url, { year: 100, policy: 'cluster', fault_tolerant: false })
+    await limitedRoute(node, 'lenient', upstream.url, { year: 100, policy: 'cluster' })
+    await limitedRoute(node, 'local', upstream.url, { year: 60, policy: 'local' })
     for (const path of ['/strict', '/lenient', '/local']) {
       for (let i = 0; i < 20; i++) expect((await call(node, path)).status).to.equal(200)
     }
@@ -170,18 +176,14 @@ describe('rate-limiting during a datastore outage', () => {
     await server?.remove()
   })
 
-  it('follows continue_on_error, keeps policy local working, and continues to count afterwards', async () => {
+  it('follows fault_tolerant, keeps policy local working, and continues to count afterwards', async () => {
     await server.stop()
     for (let i = 0; i < 20; i++) {
       const strict = await call(node, '/strict')
-      expect([strict.status, strict.text]).to.deep.equal([
-        500,
-        '{"message":"An unexpected error occurred"}\n',
-      ])
+      expect([strict.status, strict.body.message]).to.deep.equal([500, 'An unexpected error occurred'])
       const lenient = await call(node, '/lenient')
       expect(lenient.status).to.equal(200)
-      for (const { headers } of [strict, lenient])
-        expect(headers.has('x-ratelimit-limit-year')).to.equal(false)
+      expect(strict.headers.has('x-ratelimit-limit-year')).to.equal(false)
       expect((await call(node, '/local')).headers.get('x-ratelimit-remaining-year')).to.equal(String(39 - i))
     }
     await server.start()

@@ -1,4 +1,5 @@
 // A node between `quit` and its exit. The drain delay is an hour, so that only the test ends it.
+
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -6,6 +7,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { NodeClient } from '../../../src/node/host/node-client.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { eventually } from '../../support/wait.ts'
 
 describe('a node that drains', () => {
@@ -17,7 +19,7 @@ describe('a node that drains', () => {
     group = await NodeGroup.make()
     other = await group.start()
     node = await group.start({ stop_on_sigterm: 'quit', proxy: { drain_delay: '1h' } })
-    await other.ask('POST', '/apis', { name: 'a', request_path: '/a', upstream_url: group.upstream.url })
+    await addRoute(other, 'a', group.upstream.url)
   })
   beforeEach(() => group.revive())
   after(() => group?.remove())
@@ -42,12 +44,11 @@ describe('a node that drains', () => {
 
   it('reports not ready, but keeps serving and applying changes, and finishes its requests after a second signal', async () => {
     await beginDrain()
-    expect((await node.ask('GET', '/ready')).status).to.equal(503)
-    expect((await node.ask('GET', '/health')).status).to.equal(200)
+    expect((await node.askGateway('GET', '/ready')).status).to.equal(503)
+    expect((await node.askGateway('GET', '/health')).status).to.equal(200)
     await eventually(async () => expect((await node.call('/a')).headers.get('connection')).to.equal('close'))
 
-    const api = { name: 'late', request_path: '/late', upstream_url: group.upstream.url }
-    const written = await other.ask('POST', '/apis', api)
+    const written = await addRoute(other, 'late', group.upstream.url)
     expect([written.status, written.headers.get('x-troop-lagging')]).to.deep.equal([201, null])
     expect((await node.call('/late')).status).to.equal(200)
     expect(await group.database.query('select distinct status from nodes')).to.deep.equal([

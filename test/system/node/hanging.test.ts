@@ -1,5 +1,6 @@
 // A worker that a plugin blocks forever is reported, terminated and replaced, while the other workers keep
 // serving. After an error in the main thread, the node leaves the cluster cleanly.
+
 import { execFileSync } from 'node:child_process'
 import { open, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -7,6 +8,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
 import { eventually } from '../../support/wait.ts'
 
@@ -39,7 +41,7 @@ const holding = `
 describe('node with a plugin that blocks or crashes it', () => {
   let group: NodeGroup
   let node: NodeProcess
-  let api: string
+  let route: string
   /** The length of the node's output when the test began. */
   let from: number
 
@@ -54,9 +56,8 @@ describe('node with a plugin that blocks or crashes it', () => {
     await node.launch()
     group.nodes.push(node)
     const { upstream } = group
-    api = (await node.ask('POST', '/apis', { name: 'a', request_path: '/a', upstream_url: upstream.url }))
-      .body.id
-    await node.ask('POST', '/apis/a/plugins', { name: 'holding' })
+    route = (await addRoute(node, 'a', upstream.url)).body.id
+    await node.askGateway('POST', '/routes/a/plugins', { name: 'holding' })
   })
 
   after(() => group.remove())
@@ -84,7 +85,7 @@ describe('node with a plugin that blocks or crashes it', () => {
   }
 
   const metric = async (name: string) =>
-    Number(new RegExp(`^${name} (.*)$`, 'm').exec((await node.ask('GET', '/metrics')).text)?.[1])
+    Number(new RegExp(`^${name} (.*)$`, 'm').exec((await node.askGateway('GET', '/metrics')).text)?.[1])
 
   it('logs plugin and request of an endless loop, disconnects its clients, and replaces the worker', async () => {
     const [deaths, hangs] = [
@@ -99,7 +100,7 @@ describe('node with a plugin that blocks or crashes it', () => {
       level: 50,
       plugin: 'holding',
       phase: 'access',
-      api,
+      api: route,
       request: 'GET /a/held',
       busy: true,
     })
@@ -108,7 +109,7 @@ describe('node with a plugin that blocks or crashes it', () => {
     expect(node.output.slice(from)).not.to.include('secret')
     expect(await metric('troop_worker_deaths_total')).to.equal(deaths + 1)
     expect(await metric('troop_worker_hangs_total')).to.equal(hangs + 1)
-    expect((await node.ask('GET', '/health')).body.workers).to.deep.equal({
+    expect((await node.askGateway('GET', '/health')).body.workers).to.deep.equal({
       running: 2,
       wanted: 2,
       hanging: 0,
@@ -151,7 +152,7 @@ describe('node with a plugin that blocks or crashes it', () => {
   })
 
   it('serves nothing older than an acknowledged write when a blocked worker continues', async () => {
-    await node.ask('POST', '/apis', { name: 'b', request_path: '/b', upstream_url: group.upstream.url })
+    await addRoute(node, 'b', group.upstream.url)
     await limitStalls('0ms')
     const release = callOf('held-b')
     const port = Number(new URL(node.proxy).port)
@@ -161,7 +162,7 @@ describe('node with a plugin that blocks or crashes it', () => {
     // between them.
     const answers = exchange(port, `${get('/a', held)}${get('/b', 'Connection: close\r\n')}`)
     const finish = await release.held
-    expect((await node.ask('DELETE', '/apis/b')).headers.get('x-troop-applied')).to.equal('1/1')
+    expect((await node.askGateway('DELETE', '/routes/b')).headers.get('x-troop-applied')).to.equal('1/1')
     await finish()
     expect((await answers).match(/HTTP\/1.1 (\d+)/g)).to.deep.equal(['HTTP/1.1 200', 'HTTP/1.1 404'])
     await limitStalls('1s')
@@ -173,7 +174,7 @@ describe('node with a plugin that blocks or crashes it', () => {
     const finish = await release.held
     await node.logged(/a worker was replaced/, from)
     expect(line('a worker that hangs cannot be ended').where).to.include({ plugin: 'holding', inside: true })
-    expect((await node.ask('GET', '/health')).body.workers).to.deep.equal({
+    expect((await node.askGateway('GET', '/health')).body.workers).to.deep.equal({
       running: 2,
       wanted: 2,
       hanging: 1,
@@ -181,7 +182,9 @@ describe('node with a plugin that blocks or crashes it', () => {
     expect(await metric('troop_workers_hanging')).to.equal(1)
     await finish()
     expect(await held).to.equal('cut')
-    await eventually(async () => expect((await node.ask('GET', '/health')).body.workers.hanging).to.equal(0))
+    await eventually(async () =>
+      expect((await node.askGateway('GET', '/health')).body.workers.hanging).to.equal(0),
+    )
   })
 
   it('leaves the cluster and exits with code 70 after an unhandled error', async () => {
@@ -189,7 +192,7 @@ describe('node with a plugin that blocks or crashes it', () => {
     other.signal('SIGUSR1')
     expect(await other.ended()).to.equal(70)
     expect(other.output).to.match(/"message":"as asked".*an error that nobody handles ends the node/)
-    const members = (await node.ask('GET', '/cluster')).body.data as { status: string }[]
+    const members = (await node.askGateway('GET', '/cluster')).body.data as { status: string }[]
     expect(members.map(({ status }) => status).sort()).to.deep.equal(['alive', 'left'])
   })
 

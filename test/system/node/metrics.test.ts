@@ -1,4 +1,5 @@
 // GET /metrics of real nodes: the metrics match the actual events.
+
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -7,6 +8,7 @@ import { Exposition } from '../../support/node/exposition.ts'
 import { metricGroups } from '../../support/node/metric-groups.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { ask, begin, exchange } from '../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../support/wait.ts'
 
@@ -28,12 +30,11 @@ const allSeries = { status_code_metrics: true, latency_metrics: true, bandwidth_
 describe('/metrics', () => {
   let group: NodeGroup
 
-  const scrape = async (node: NodeProcess) => new Exposition((await node.ask('GET', '/metrics')).text)
-  const addApi = (node: NodeProcess, name: string) =>
-    node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: group.upstream.url })
+  const scrape = async (node: NodeProcess) => new Exposition((await node.askGateway('GET', '/metrics')).text)
+  const add = (node: NodeProcess, name: string) => addRoute(node, name, group.upstream.url)
   const alive = (node: NodeProcess, count: number) =>
     eventually(async () =>
-      expect((await node.ask('GET', '/cluster?status=alive')).body.total).to.equal(count),
+      expect((await node.askGateway('GET', '/cluster?status=alive')).body.total).to.equal(count),
     )
 
   /** These tests share a node, since each checks metrics that the others do not affect. */
@@ -57,22 +58,22 @@ describe('/metrics', () => {
     })
 
     it('serves every metric family in one format version, for GET and HEAD', async () => {
-      const answer = await node.ask('GET', '/metrics')
+      const answer = await node.askGateway('GET', '/metrics')
       expect(answer.status).to.equal(200)
       expect(answer.headers.get('content-type')).to.equal('text/plain; version=0.0.4; charset=utf-8')
       const names = metricGroups.flatMap(({ families }) => families.map(({ name }) => name))
       expect([...new Exposition(answer.text).families.keys()]).to.have.members(names)
-      const head = await node.ask('HEAD', '/metrics')
+      const head = await node.askGateway('HEAD', '/metrics')
       expect([head.status, head.text]).to.deep.equal([200, ''])
       expect(head.headers.get('content-type')).to.equal(answer.headers.get('content-type'))
-      expect((await node.ask('DELETE', '/metrics')).status).to.equal(405)
+      expect((await node.askGateway('DELETE', '/metrics')).status).to.equal(405)
     })
 
     it('counts hits, misses and purges of both cache levels', async () => {
-      await addApi(node, 'a')
-      await node.ask('POST', '/apis/a/plugins', { name: 'key-auth' })
-      await node.ask('POST', '/consumers', { username: 'bob' })
-      await node.ask('POST', '/consumers/bob/key-auth', { key: 'secret' })
+      await add(node, 'a')
+      await node.askGateway('POST', '/routes/a/plugins', { name: 'key-auth' })
+      await node.askGateway('POST', '/consumers', { username: 'bob' })
+      await node.askGateway('POST', '/consumers/bob/key-auth', { key: 'secret' })
       const call = async () => expect((await node.call('/a?apikey=secret')).status).to.equal(200)
       const counts = async () => {
         const metrics = await scrape(node)
@@ -87,14 +88,14 @@ describe('/metrics', () => {
       await call()
       const first = await counts()
       // The node reads the consumer and its plugins together with the key.
-      expect(first.misses).to.deep.equal([4, 2])
+      expect(first.misses).to.deep.equal([3, 1])
       await call()
       const second = await counts()
       expect(second.misses).to.deep.equal(first.misses)
       expect(second.hits[0]).to.be.greaterThan(first.hits[0] as number)
       expect(second.hits[1]).to.equal(first.hits[1])
       expect(second.entries[0]).to.be.greaterThan(0)
-      await node.ask('DELETE', '/cache')
+      await node.askGateway('DELETE', '/cache')
       await call()
       const third = await counts()
       expect(third.purges).to.equal(first.purges + 1)
@@ -162,7 +163,8 @@ describe('/metrics', () => {
 
     it('counts requests by result, and measures their duration', async () => {
       const node = await group.start()
-      await addApi(node, 'a')
+      await add(node, 'a')
+      await node.askGateway('PATCH', '/services/a', { retries: 0 })
       await node.call('/a')
       await node.call('/a')
       await node.call('/nowhere')
@@ -180,15 +182,15 @@ describe('/metrics', () => {
       expect(metrics.value('troop_proxy_latency_seconds_count')).to.equal(3)
       expect(metrics.value('troop_upstream_latency_seconds_count')).to.equal(2)
       expect(metrics.value('troop_upstream_latency_seconds_sum')).to.be.within(1e-6, 10)
-      const ofApi = (status: string) => metrics.value('troop_api_responses_total', { api: 'a', status })
-      expect([ofApi('200'), ofApi('502')]).to.deep.equal([2, 1])
-      expect(metrics.value('troop_api_proxy_latency_seconds_count', { api: 'a' })).to.equal(3)
-      expect(metrics.value('troop_api_upstream_latency_seconds_count', { api: 'a' })).to.equal(2)
-      await node.ask('DELETE', '/apis/a')
-      const gone = (await scrape(node)).samples('troop_api_responses_total')
+      const ofRoute = (status: string) => metrics.value('troop_route_responses_total', { route: 'a', status })
+      expect([ofRoute('200'), ofRoute('502')]).to.deep.equal([2, 1])
+      expect(metrics.value('troop_route_proxy_latency_seconds_count', { route: 'a' })).to.equal(3)
+      expect(metrics.value('troop_route_upstream_latency_seconds_count', { route: 'a' })).to.equal(2)
+      await node.askGateway('DELETE', '/routes/a')
+      const gone = (await scrape(node)).samples('troop_route_responses_total')
       expect(gone.map(({ labels, value }) => [labels, value])).to.have.deep.members([
-        [{ api: 'other', status: '200' }, 2],
-        [{ api: 'other', status: '502' }, 1],
+        [{ route: 'other', status: '200' }, 2],
+        [{ route: 'other', status: '502' }, 1],
       ])
     })
 
@@ -251,7 +253,7 @@ describe('/metrics', () => {
       const position = async (node: NodeProcess) => (await scrape(node)).value('troop_log_applied_position')
       await until(async () => (await position(one)) === (await position(two)))
       const before = await Promise.all([scrape(one), scrape(two)])
-      const written = await addApi(one, 'a')
+      const written = await one.askGateway('POST', '/consumers', { username: 'a' })
       expect(written.headers.get('x-troop-applied')).to.equal('2/2')
       const [writer, other] = [await scrape(one), await scrape(two)]
       // The change counts for whichever delivery path was first.
@@ -270,7 +272,9 @@ describe('/metrics', () => {
       }
       await until(async () => (await scrape(one)).value('troop_cluster_probe_round_trip_seconds_count') > 0)
       two.signal('SIGSTOP')
-      expect((await addApi(one, 'b')).headers.get('x-troop-applied')).to.equal('1/2')
+      expect(
+        (await one.askGateway('POST', '/consumers', { username: 'b' })).headers.get('x-troop-applied'),
+      ).to.equal('1/2')
       expect((await scrape(one)).value('troop_acknowledgements_missed_total')).to.equal(1)
       await until(async () => (await scrape(one)).value('troop_cluster_members', { status: 'failed' }) === 1)
       expect((await scrape(one)).value('troop_cluster_accusations_total')).to.be.greaterThan(0)
@@ -283,8 +287,8 @@ describe('/metrics', () => {
       await node.configure({ custom_plugins: ['./plugins/fragile.mjs'] })
       node.signal('SIGHUP')
       await node.logged(/"msg":"reloaded"/)
-      await addApi(node, 'a')
-      await node.ask('POST', '/apis/a/plugins', { name: 'fragile' })
+      await add(node, 'a')
+      await node.askGateway('POST', '/routes/a/plugins', { name: 'fragile' })
       const { port } = new URL(group.upstream.url)
       await node.askGateway('POST', '/services', { name: 's', host: '127.0.0.1', port: Number(port) })
       await node.askGateway('POST', '/services/s/routes', { name: 'r', paths: ['/r'] })

@@ -1,5 +1,6 @@
 // Several nodes on one datastore: they register, revalidate their caches when a node joins, and leave the
 // cluster.
+
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { Upstream } from '../../../src/testing/upstream.ts'
@@ -7,6 +8,7 @@ import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 describe('nodes with a common datastore', () => {
@@ -36,16 +38,18 @@ describe('nodes with a common datastore', () => {
     database.query(
       `select name, status, life::int from nodes where status <> 'left' order by created_at, life`,
     )
-  const counted = async () => (await node.ask('GET', '/status')).body.database.nodes
+  const counted = async () => (await node.askGateway('GET', '/cluster?status=alive')).body.total
   const shown = async (node: NodeProcess, key: string) =>
-    (await node.ask('GET', `/cache/${key}`)).status === 200
+    (await node.askGateway('GET', `/cache/${key}`)).status === 200
 
-  /** Makes a node cache the table of APIs and one API's plugins. Resolves with their cache keys. */
+  /** Makes a node cache a key and its consumer. Resolves with their cache keys. */
   const warm = async (node: NodeProcess, name: string) => {
-    await node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: upstream.url })
-    const plugin = await node.ask('POST', `/apis/${name}/plugins`, { name: 'key-auth' })
-    expect((await node.call(`/${name}`)).status).to.equal(401)
-    const keys = ['ALL_APIS_BY_DIC', `plugins:key-auth:${plugin.body.api_id}`]
+    await addRoute(node, name, upstream.url)
+    await node.askGateway('POST', `/routes/${name}/plugins`, { name: 'key-auth' })
+    const consumer = await node.askGateway('POST', '/consumers', { username: name })
+    await node.askGateway('POST', `/consumers/${name}/key-auth`, { key: name })
+    expect((await node.call(`/${name}?apikey=${name}`)).status).to.equal(200)
+    const keys = [`gateway_keyauth_credentials_key:${name}`, `gateway_consumers_id:${consumer.body.id}`]
     for (const key of keys) expect(await shown(node, key), key).to.equal(true)
     return keys
   }
@@ -53,7 +57,7 @@ describe('nodes with a common datastore', () => {
   it('registers nodes with an address, and counts them until they leave', async () => {
     const advertise = await freeAddress()
     const second = await join({ cluster: { advertise } })
-    expect(await counted()).to.equal(2)
+    await until(async () => (await counted()) === 2)
     const [row] = await database.query('select * from nodes order by life desc limit 1')
     expect(row).to.include({ cluster_listening_address: advertise, status: 'alive' })
     expect(row.name).to.match(new RegExp(`_${advertise}_[0-9a-f]{32}$`))
@@ -61,7 +65,7 @@ describe('nodes with a common datastore', () => {
     expect(await second.ended()).to.equal(0)
     const [left] = await database.query('select status from nodes where name = $1', [row.name])
     expect([left.status, ...(await rows()).map(({ status }) => status)]).to.deep.equal(['left', 'alive'])
-    expect(await counted()).to.equal(1)
+    await until(async () => (await counted()) === 1)
   })
 
   it('revalidates caches when a node joins', async () => {
@@ -70,7 +74,7 @@ describe('nodes with a common datastore', () => {
     for (const key of keys) await until(async () => !(await shown(node, key)))
     for (const key of keys) expect(await shown(second, key), key).to.equal(false)
     // The purged entries are read again, with correct values.
-    for (const each of [node, second]) expect((await each.call('/proven')).status).to.equal(401)
+    for (const each of [node, second]) expect((await each.call('/proven?apikey=proven')).status).to.equal(200)
     for (const key of keys) expect(await shown(node, key), key).to.equal(true)
   })
 
@@ -78,7 +82,7 @@ describe('nodes with a common datastore', () => {
     const keeper = await join({ cluster: { purge_on_join: 'self' } })
     const [, key = ''] = await warm(keeper, 'kept')
     const last = await join()
-    await last.ask('POST', '/apis', { name: 'last', request_path: '/last', upstream_url: upstream.url })
+    await addRoute(last, 'last', upstream.url)
     // Events are applied in order: once the long-running node has this change, it also has the join.
     await eventually(async () => expect((await keeper.call('/last')).status).to.equal(200))
     expect(await shown(keeper, key)).to.equal(true)
@@ -86,9 +90,9 @@ describe('nodes with a common datastore', () => {
 
   it('delivers changes through the datastore alone', async () => {
     const other = await join()
-    await node.ask('POST', '/apis', { name: 'seen', request_path: '/seen', upstream_url: upstream.url })
+    await addRoute(node, 'seen', upstream.url)
     await eventually(async () => expect((await other.call('/seen')).status).to.equal(200))
-    await other.ask('POST', '/apis/seen/plugins', { name: 'key-auth' })
+    await other.askGateway('POST', '/routes/seen/plugins', { name: 'key-auth' })
     await eventually(async () => expect((await node.call('/seen')).status).to.equal(401))
   })
 

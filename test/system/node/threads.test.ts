@@ -1,4 +1,5 @@
 // Workers, reloads and the shutdown of a node, seen from its clients.
+
 import { mkdir, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import { connect } from 'node:net'
@@ -7,6 +8,7 @@ import { expect } from 'chai'
 import type { Upstream } from '../../../src/testing/upstream.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
 /** A plugin that marks requests, and terminates its thread when a request asks for that. */
@@ -42,9 +44,8 @@ describe('node', () => {
       await writeFile(join(node.dir, 'plugins', `${mark}.mjs`), fragile(mark))
     await usePlugins('fragile')
     await node.launch()
-    for (const name of ['a', 'fragile'])
-      await node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: upstream.url })
-    await node.ask('POST', '/apis/fragile/plugins', { name: 'fragile' })
+    for (const name of ['a', 'fragile']) await addRoute(node, name, upstream.url)
+    await node.askGateway('POST', '/routes/fragile/plugins', { name: 'fragile' })
   })
   after(() => group?.remove())
 
@@ -137,7 +138,7 @@ describe('node', () => {
 
   it('stops although a plugin never responds', async () => {
     const hanging = node.call('/fragile', { headers: { 'x-hang': '1' } }).catch(() => 'cut')
-    await until(async () => (await node.ask('GET', '/status')).body.server.connections_writing > 0)
+    await until(async () => (await node.askGateway('GET', '/status')).body.server.connections_writing > 0)
     node.signal('SIGTERM')
     expect(await node.ended()).to.equal(0)
     expect(await hanging).to.equal('cut')

@@ -1,8 +1,10 @@
 // ACL groups on real nodes: a write through one node takes effect on another as soon as the write returns.
+
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { sharedGroup } from '../../support/node/shared-group.ts'
 
 describe('acl group changed on one node', () => {
@@ -20,22 +22,22 @@ describe('acl group changed on one node', () => {
       await written('POST', '/consumers', { username })
       await written('POST', `/consumers/${username}/key-auth`, { key: username })
     }
-    await guardedApi('gold', { whitelist: ['gold'] })
-    await guardedApi('open', { blacklist: ['banned'] })
+    await guardedRoute('gold', { allow: ['gold'] })
+    await guardedRoute('open', { deny: ['banned'] })
   })
 
   /** Writes through the first node, and expects that all nodes have the write when it returns. */
   async function written(method: string, path: string, body?: JsonObject): Promise<TestResponse> {
-    const answer = await one.ask(method, path, body)
+    const answer = await one.askGateway(method, path, body)
     expect(answer.status, answer.text).to.be.within(200, 204)
     expect(answer.headers.get('x-troop-applied')).to.equal('3/3')
     return answer
   }
 
-  async function guardedApi(name: string, config: JsonObject): Promise<void> {
-    await written('POST', '/apis', { name, request_path: `/${name}`, upstream_url: group.upstream.url })
-    await written('POST', `/apis/${name}/plugins`, { name: 'key-auth' })
-    await written('POST', `/apis/${name}/plugins`, { name: 'acl', config })
+  async function guardedRoute(name: string, config: JsonObject): Promise<void> {
+    await addRoute(one, name, group.upstream.url)
+    await written('POST', `/routes/${name}/plugins`, { name: 'key-auth' })
+    await written('POST', `/routes/${name}/plugins`, { name: 'acl', config })
   }
 
   /**
@@ -49,9 +51,10 @@ describe('acl group changed on one node', () => {
   }
 
   const entry = async (path: string, name: string) =>
-    (await one.ask('GET', `${path}?group=${name}`)).body.data[0]?.id as string
-  const rowsOf = async (path: string) => (await one.ask('GET', path)).body.data
-  const idOf = async (name: string) => (await one.ask('GET', `/consumers/${name}`)).body.id as string
+    (await rowsOf(path)).find(({ group }: JsonObject) => group === name)?.id as string
+  const rowsOf = async (path: string) => (await one.askGateway('GET', path)).body.data
+  const groupsOf = (rows: readonly JsonObject[]) => rows.map(({ group }) => group)
+  const idOf = async (name: string) => (await one.askGateway('GET', `/consumers/${name}`)).body.id as string
 
   /**
    * The steps build on each other. Each has a write, and the status at the second node before and after it.
@@ -66,7 +69,7 @@ describe('acl group changed on one node', () => {
       ],
       [
         ...(['moved back by PUT', '/gold?apikey=bob', 403] as const),
-        async () => written('PUT', bobs, { id: await entry(bobs, 'silver'), group: 'gold' }),
+        async () => written('PUT', `${bobs}/${await entry(bobs, 'silver')}`, { group: 'gold' }),
         200,
       ],
       [
@@ -75,14 +78,14 @@ describe('acl group changed on one node', () => {
         403,
       ],
       [
-        'given on a blacklist',
+        'given on a deny list',
         '/open?apikey=bob',
         200,
         () => written('POST', bobs, { group: 'banned' }),
         403,
       ],
       [
-        ...(['revoked on a blacklist', '/open?apikey=bob', 403] as const),
+        ...(['revoked on a deny list', '/open?apikey=bob', 403] as const),
         async () => written('DELETE', `${bobs}/${await entry(bobs, 'banned')}`),
         200,
       ],
@@ -98,7 +101,7 @@ describe('acl group changed on one node', () => {
         '/gold?apikey=alice',
         200,
         () => written('DELETE', '/consumers/alice'),
-        403,
+        401,
       ],
     ]
   for (const [what, path, before, write, after] of steps) {
@@ -107,17 +110,17 @@ describe('acl group changed on one node', () => {
       await write()
       expect(await statuses(path)).to.deep.equal([after])
       // The cached list was updated in place, so the change has caused no datastore read.
-      const cached = (await two.ask('GET', `/cache/acls:${await idOf('bob')}`)).body
-      if (path.endsWith('bob')) expect(cached).to.have.deep.members(await rowsOf(bobs))
+      const cached = (await two.askGateway('GET', `/cache/gateway_acls_consumer:${await idOf('bob')}`)).body
+      if (path.endsWith('bob')) expect(groupsOf(cached)).to.have.members(groupsOf(await rowsOf(bobs)))
     })
   }
 
-  it('applies a new group at once, ten times with a new API', async () => {
+  it('applies a new group at once, ten times with a new route', async () => {
     for (let i = 0; i < 10; i++) {
-      await guardedApi(`api-${i}`, { whitelist: [`group-${i}`] })
-      expect(await statuses(`/api-${i}?apikey=bob`)).to.deep.equal([403])
+      await guardedRoute(`route-${i}`, { allow: [`group-${i}`] })
+      expect(await statuses(`/route-${i}?apikey=bob`)).to.deep.equal([403])
       await written('POST', bobs, { group: `group-${i}` })
-      expect(await statuses(`/api-${i}?apikey=bob`)).to.deep.equal([200])
+      expect(await statuses(`/route-${i}?apikey=bob`)).to.deep.equal([200])
     }
   })
 })

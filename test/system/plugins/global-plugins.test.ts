@@ -1,9 +1,11 @@
 // Global plugins on real nodes: a change through one node takes effect in every worker of the others as soon
 // as the write returns, whichever plugin lists they have already cached.
+
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess, TestResponse } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { sharedGroup } from '../../support/node/shared-group.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
 
@@ -15,9 +17,7 @@ describe('global plugins', () => {
   before(async () => {
     group = await sharedGroup()
     ;[one, two] = group.nodes as [NodeProcess, NodeProcess]
-    for (const name of ['a', 'b']) {
-      await write(one, 'POST', '/apis', { name, request_path: `/${name}`, upstream_url: group.upstream.url })
-    }
+    for (const name of ['a', 'b']) await addRoute(one, name, group.upstream.url)
     await write(one, 'POST', '/consumers', { username: 'bob' })
     await write(one, 'POST', '/consumers/bob/key-auth', { key: 'bobs' })
   })
@@ -29,7 +29,7 @@ describe('global plugins', () => {
     path: string,
     body?: JsonObject,
   ): Promise<TestResponse> => {
-    const answered = await node.ask(method, path, body)
+    const answered = await node.askGateway(method, path, body)
     expect(answered.status, JSON.stringify(answered.body)).within(200, 204)
     expect(answered.headers.get('x-troop-applied')).equal('3/3')
     return answered
@@ -50,14 +50,14 @@ describe('global plugins', () => {
       expect(await statuses(node, path, key), path).deep.equal([status])
   }
 
-  it('applies, changes and removes a global plugin on all nodes at once, unless an API has its own', async () => {
+  it('applies, changes and removes a global plugin on all nodes at once, unless a route has its own', async () => {
     for (const path of ['/a', '/b']) await expectEverywhere(path, 200)
     const { body: guard } = await write(one, 'POST', '/plugins', { name: 'key-auth' })
     for (const path of ['/a', '/b']) await expectEverywhere(path, 401)
 
     await write(two, 'PATCH', `/plugins/${guard.id}`, { config: { key_names: ['x-key'] } })
     await expectEverywhere('/a', 401, 'bobs')
-    const { body: own } = await write(two, 'POST', '/apis/a/plugins', { name: 'key-auth' })
+    const { body: own } = await write(two, 'POST', '/routes/a/plugins', { name: 'key-auth' })
     await expectEverywhere('/a', 200, 'bobs')
     await expectEverywhere('/b', 401, 'bobs')
 
@@ -67,15 +67,15 @@ describe('global plugins', () => {
     for (const path of ['/a', '/b']) await expectEverywhere(path, 200)
   })
 
-  it("applies a consumer's global plugin on all nodes, unless the consumer has one for the API", async () => {
+  it("applies a consumer's global plugin on all nodes, unless the consumer has one for the route", async () => {
     const { body: guard } = await write(one, 'POST', '/plugins', { name: 'key-auth' })
     for (const path of ['/a', '/b']) await expectEverywhere(path, 200, 'bobs')
-    const restriction = (address: string) => ({ name: 'ip-restriction', config: { whitelist: [address] } })
+    const restriction = (address: string) => ({ name: 'ip-restriction', config: { allow: [address] } })
     const { body: away } = await write(one, 'POST', '/consumers/bob/plugins', restriction('10.8.8.8'))
     for (const path of ['/a', '/b']) await expectEverywhere(path, 403, 'bobs')
 
-    const here = { ...restriction('127.0.0.1'), consumer_id: away.consumer_id }
-    const { body: own } = await write(two, 'POST', '/apis/b/plugins', here)
+    const here = { ...restriction('127.0.0.1'), consumer: away.consumer }
+    const { body: own } = await write(two, 'POST', '/routes/b/plugins', here)
     await expectEverywhere('/a', 403, 'bobs')
     await expectEverywhere('/b', 200, 'bobs')
 

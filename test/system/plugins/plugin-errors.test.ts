@@ -1,9 +1,11 @@
 // A node with one worker, and a custom plugin that leaves errors unhandled, or crashes or blocks the worker.
+
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const careless = `
@@ -46,8 +48,8 @@ describe('node with a careless plugin @slow', () => {
     await writeFile(join(node.dir, 'careless.mjs'), careless)
     await node.launch()
     group.nodes.push(node)
-    await node.ask('POST', '/apis', { name: 'a', request_path: '/a', upstream_url: group.upstream.url })
-    await node.ask('POST', '/apis/a/plugins', { name: 'careless' })
+    await addRoute(node, 'a', group.upstream.url)
+    await node.askGateway('POST', '/routes/a/plugins', { name: 'careless' })
   })
   after(() => group.remove())
 
@@ -57,7 +59,7 @@ describe('node with a careless plugin @slow', () => {
       () => 'cut',
     )
   const metric = async (name: string) =>
-    Number(new RegExp(`^troop_${name} (.*)$`, 'm').exec((await node.ask('GET', '/metrics')).text)?.[1])
+    Number(new RegExp(`^troop_${name} (.*)$`, 'm').exec((await node.askGateway('GET', '/metrics')).text)?.[1])
   const readiness = async () => (await node.askGateway('GET', '/ready')).status
 
   const places: Record<string, () => Promise<unknown>> = {
@@ -78,7 +80,7 @@ describe('node with a careless plugin @slow', () => {
   it("replaces a worker after an exception that interrupts Troop's own code", async () => {
     const from = node.output.length
     await call('break')
-    await node.ask('GET', '/metrics')
+    await node.askGateway('GET', '/metrics')
     await node.logged(/a worker was replaced/, from)
     expect(node.output.slice(from)).match(/amid Troop's work.*a worker died/)
   })

@@ -1,5 +1,6 @@
 // Bodies that are too large for memory pass through a real node. The tests measure its memory, and check that
 // nothing leaks when transfers are aborted.
+
 import http, { type IncomingMessage } from 'node:http'
 import net, { type AddressInfo } from 'node:net'
 import type { Writable } from 'node:stream'
@@ -7,6 +8,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { usageOf } from '../../support/usage.ts'
 import { eventually, nextEvent, until } from '../../support/wait.ts'
 
@@ -43,10 +45,10 @@ describe('body of 512 MB', () => {
     await nextEvent(upstream, 'listening')
     node = await NodeProcess.start(database)
     const { port } = upstream.address() as AddressInfo
-    await node.ask('POST', '/apis', {
-      name: 'a',
-      request_path: '/',
-      upstream_url: `http://127.0.0.1:${port}`,
+    await addRoute(node, 'a', `http://127.0.0.1:${port}`, {
+      paths: ['/'],
+      request_buffering: false,
+      response_buffering: false,
     })
     await download(100 * chunk.length)
     await upload(100 * chunk.length)
@@ -155,7 +157,7 @@ describe('body of 512 MB', () => {
       }
     }
     expect(await growthDuring(breakingOff())).below(growthMax)
-    const { body } = await node.ask('GET', '/status')
+    const { body } = await node.askGateway('GET', '/status')
     expect(body.server.connections_writing).equal(0)
   })
 })

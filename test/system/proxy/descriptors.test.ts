@@ -1,5 +1,6 @@
 // A node with a low limit of open files: which clients it rejects, which it keeps serving, and that it
 // recovers once descriptors are free.
+
 import http from 'node:http'
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
@@ -8,6 +9,7 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { Exposition } from '../../support/node/exposition.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { ask, connect } from '../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../support/wait.ts'
 
@@ -41,7 +43,7 @@ describe('node with few file descriptors', () => {
   async function start(settings: JsonObject): Promise<void> {
     node = await NodeProcess.prepare(database, { workers: 1, ...settings })
     await node.launch(filesMax)
-    await node.ask('POST', '/apis', { name: 'a', request_path: '/', upstream_url: upstream.url })
+    await addRoute(node, 'a', upstream.url, { paths: ['/'] })
   }
 
   /** Opens this many connections, and resolves once some of them are rejected. */
@@ -85,7 +87,7 @@ describe('node with few file descriptors', () => {
     await node.askGateway('POST', '/services', { name: 'pool', host: 'pool' })
     await node.askGateway('POST', '/services/pool/routes', { paths: ['/pool'] })
   }
-  const scrape = async () => new Exposition((await node.ask('GET', '/metrics')).text)
+  const scrape = async () => new Exposition((await node.askGateway('GET', '/metrics')).text)
 
   it('accepts as many clients as it can, and keeps serving these and the Admin API', async () => {
     await start({})
@@ -96,7 +98,7 @@ describe('node with few file descriptors', () => {
     await eventually(() => expect(clients.filter(({ closed }) => closed).length).to.be.at.least(80 - 39 - 5))
     await node.logged(/"reason":"connections".*"remedy":"raise proxy.connections_max.*"a client was refused"/)
     expect(node.output.match(/a client was refused/g)).to.have.length(1)
-    expect((await node.ask('PATCH', '/apis/a', { preserve_host: true })).status).to.equal(200)
+    expect((await node.askGateway('PATCH', '/routes/a', { preserve_host: true })).status).to.equal(200)
     const metrics = await scrape()
     // The reserve takes five connections. On a busy machine, some of the others have become idle and are
     // evicted.
@@ -132,6 +134,6 @@ describe('node with few file descriptors', () => {
     await node.logged(/an upstream answers again/)
     const failures = { kind: 'unavailable', reason: 'exhausted' }
     expect((await scrape()).value('troop_upstream_failures_total', failures)).to.be.at.least(1)
-    expect((await node.ask('PATCH', '/apis/a', { preserve_host: false })).status).to.equal(200)
+    expect((await node.askGateway('PATCH', '/routes/a', { preserve_host: false })).status).to.equal(200)
   })
 })

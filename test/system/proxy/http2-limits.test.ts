@@ -1,6 +1,7 @@
 // The defences against each class of the public advisories about HTTP/2 servers. In each test the node closes
 // the connection for the right reason, stays small, and serves another client meanwhile. It has one worker,
 // which both clients share.
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -9,6 +10,7 @@ import type { RejectionReason } from '../../../src/proxy/http/errors.ts'
 import { errorCodes, settingIds, windowBytesMax } from '../../../src/proxy/http2/frames.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import {
   endHeaders,
@@ -102,7 +104,11 @@ describe('limits of HTTP/2 on a node @slow', () => {
     group.upstream.answer = respond
     node = await group.start({ proxy: { download_grace: '2s', idle_timeout: '3s', head_timeout: '3s' } })
     port = Number(new URL(node.proxy).port)
-    await node.ask('POST', '/apis', { name: 'test', request_host: 'test', upstream_url: group.upstream.url })
+    await addRoute(node, 'test', group.upstream.url, {
+      paths: ['/'],
+      request_buffering: false,
+      response_buffering: false,
+    })
   })
   after(() => group?.remove())
 
@@ -218,7 +224,7 @@ describe('limits of HTTP/2 on a node @slow', () => {
   }
 
   async function refusals(reason: RejectionReason): Promise<number> {
-    const metrics = await node.ask('GET', '/metrics')
+    const metrics = await node.askGateway('GET', '/metrics')
     return Number(
       new RegExp(`^troop_refused_total{reason="${reason}"} (\\d+)$`, 'm').exec(metrics.text)?.[1] ?? 0,
     )

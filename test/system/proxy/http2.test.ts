@@ -1,4 +1,5 @@
 // HTTP/2 and gRPC through a real node: the effect of its settings, and its shutdown.
+
 import { readFile } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
 import type { ClientHttp2Session } from 'node:http2'
@@ -8,6 +9,7 @@ import { expect } from 'chai'
 import type { Upstream } from '../../../src/testing/upstream.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { GrpcClient, GrpcServer } from '../../support/proxy/grpc-server.ts'
 import { connectHttp2, requestHttp2 } from '../../support/proxy/http2-client.ts'
 import { connectTls, exchange } from '../../support/proxy/raw-http.ts'
@@ -23,7 +25,7 @@ describe('HTTP/2 on a node', () => {
     upstream = group.upstream
     node = await group.start({ proxy: { http2_streams_max: 7 } })
     ca = await readFile(join(node.dir, 'work', 'ssl', 'troop-default.crt'), 'utf8')
-    await node.ask('POST', '/apis', { name: 'x', request_path: '/x', upstream_url: upstream.url })
+    await addRoute(node, 'x', upstream.url)
   })
   after(() => group?.remove())
 
@@ -48,7 +50,11 @@ describe('HTTP/2 on a node', () => {
 
   it('applies the limits of HTTP/2 from the settings, and counts requests', async () => {
     const counted = async () =>
-      Number(/^troop_requests_multiplexed_total (\d+)$/m.exec((await node.ask('GET', '/metrics')).text)?.[1])
+      Number(
+        /^troop_requests_multiplexed_total (\d+)$/m.exec(
+          (await node.askGateway('GET', '/metrics')).text,
+        )?.[1],
+      )
     const before = await counted()
     const sessions = [await connectHttp2(node.tlsPort, ca), await connectHttp2(portOf(node), null)]
     for (const session of sessions) {
@@ -62,13 +68,14 @@ describe('HTTP/2 on a node', () => {
   it('forwards gRPC calls to a configured server, with key-auth', async () => {
     const server = await new GrpcServer().start()
     const client = new GrpcClient(node.tlsPort, ca)
-    const api = { name: 'grpc', request_path: '/test.Echo', upstream_url: `grpc://127.0.0.1:${server.port}` }
-    expect((await node.ask('POST', '/apis', api)).status).equal(201)
+    const url = `grpc://127.0.0.1:${server.port}`
+    const route = { paths: ['/test.Echo'], protocols: ['grpc', 'grpcs'] }
+    expect((await addRoute(node, 'grpc', url, route)).status).equal(201)
     expect(await client.one('one', 'hello')).include({ message: 'hello', code: status.OK })
-    await node.ask('POST', '/apis/grpc/plugins', { name: 'key-auth' })
+    await node.askGateway('POST', '/routes/grpc/plugins', { name: 'key-auth' })
     expect(await client.one('one', 'hello')).include({ code: status.UNAUTHENTICATED })
-    await node.ask('POST', '/consumers', { username: 'jan' })
-    await node.ask('POST', '/consumers/jan/key-auth', { key: 'right' })
+    await node.askGateway('POST', '/consumers', { username: 'jan' })
+    await node.askGateway('POST', '/consumers/jan/key-auth', { key: 'right' })
     expect(await client.one('one', 'hello', { apikey: 'right' })).include({ message: 'hello' })
     client.close()
     server.stop()

@@ -1,4 +1,5 @@
 // The TLS listener of a real node: its certificate, and how a reload replaces it.
+
 import { readFile, writeFile } from 'node:fs/promises'
 import https from 'node:https'
 import { type AddressInfo, createServer } from 'node:net'
@@ -12,6 +13,7 @@ import type { Upstream } from '../../../src/testing/upstream.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { ask, connectTls } from '../../support/proxy/raw-http.ts'
 import { until } from '../../support/wait.ts'
 
@@ -28,7 +30,7 @@ describe('TLS listener of a node', () => {
   }
   const launch = async () => {
     await node.launch()
-    await node.ask('POST', '/apis', { name: 'test', request_path: '/', upstream_url: upstream.url })
+    await addRoute(node, 'test', upstream.url, { paths: ['/'] })
   }
 
   const newPair = (serial: string) =>
@@ -59,7 +61,7 @@ describe('TLS listener of a node', () => {
 
   describe('with a self-signed certificate', () => {
     before(async () => {
-      await prepare({ admin_api_ssl_listen: '127.0.0.1:0' })
+      await prepare({ admin_ssl_listen: '127.0.0.1:0' })
       await launch()
     })
     after(() => group?.remove())
@@ -92,27 +94,25 @@ describe('TLS listener of a node', () => {
       expect(await shown()).to.deep.equal(before)
     })
 
-    it('presents an API’s own certificate in all workers as soon as the write returns, until it is changed or removed', async () => {
+    it('presents the certificate of a server name in all workers as soon as the write returns, until it is changed or removed', async () => {
       const [first, second] = [newPair('11'), newPair('22')]
       const own = await shown('a.test')
-      const wildcard = { name: 'a', request_host: '*.test', upstream_url: upstream.url }
-      await node.ask('POST', '/apis', wildcard)
-      const config = (pair: KeyPair) => ({ config: { cert: pair.certificate, key: pair.key } })
-      const { body } = await node.ask('POST', '/apis/a/plugins', { name: 'ssl', ...config(first) })
+      const fields = (pair: KeyPair) => ({ cert: pair.certificate, key: pair.key })
+      const { body } = await node.askGateway('POST', '/certificates', { ...fields(first), snis: ['*.test'] })
       expect(await shown('a.test')).to.deep.equal([`01${'11'.repeat(16)}`])
-      await node.ask('PATCH', `/apis/a/plugins/${body.id}`, config(second))
+      await node.askGateway('PATCH', `/certificates/${body.id}`, fields(second))
       expect(await shown('a.test')).to.deep.equal([`01${'22'.repeat(16)}`])
       expect(await shown()).to.deep.equal(own)
-      await node.ask('DELETE', '/apis/a')
+      await node.askGateway('DELETE', `/certificates/${body.id}`)
       expect(await shown('a.test')).to.deep.equal(own)
     })
 
     it('shares its certificate with the Admin API until a reload configures another one', async () => {
       const own = await readFile(join(node.dir, 'work/ssl/troop-default.crt'), 'utf8')
-      const host = ['Host', `localhost:${node.adminTlsPort}`]
+      const host = ['Host', `localhost:${node.gatewayAdminTlsPort}`]
       const get = (target: string, ca: string) =>
-        ask(node.adminTlsPort, target, { headers: host, tls: { ca } })
-      expect((await get('/apis', own)).status).to.equal(200)
+        ask(node.gatewayAdminTlsPort, target, { headers: host, tls: { ca } })
+      expect((await get('/routes', own)).status).to.equal(200)
       const pair = newPair('33')
       await write(pair)
       await node.configure({
@@ -120,15 +120,14 @@ describe('TLS listener of a node', () => {
         admin_api_ssl_key_path: join(node.dir, 'k.pem'),
       })
       await reloadUntil(/"admin_api_ssl_cert_path","admin_api_ssl_key_path".*"msg":"reloaded"/)
-      const { body } = await get('/', pair.certificate)
-      expect(JSON.parse(body).configuration).to.include({ admin_api_ssl_listen: '127.0.0.1:0' })
+      expect((await get('/', pair.certificate)).status).to.equal(200)
       expect(await get('/', own).catch((error) => error.code)).to.equal('DEPTH_ZERO_SELF_SIGNED_CERT')
       expect(new Set(await shown()).has(`01${'33'.repeat(16)}`)).to.equal(false)
       // The files alone change: the settings stay as they are.
       const renewed = newPair('44')
       await write(renewed)
       await reloadUntil(/"applied":\["admin_api_ssl_cert_path","admin_api_ssl_key_path"\].*"msg":"reloaded"/)
-      expect((await get('/apis', renewed.certificate)).status).to.equal(200)
+      expect((await get('/routes', renewed.certificate)).status).to.equal(200)
     })
 
     it('trusts new CA certificates for HTTPS upstreams after a reload, also if only the file has changed', async () => {
@@ -137,11 +136,7 @@ describe('TLS listener of a node', () => {
       })
       await new Promise<void>((resolve) => secure.listen(0, '127.0.0.1', resolve))
       const { port } = secure.address() as AddressInfo
-      await node.ask('POST', '/apis', {
-        name: 'secure',
-        request_path: '/secure',
-        upstream_url: `https://localhost:${port}`,
-      })
+      await addRoute(node, 'secure', `https://localhost:${port}`)
       const statuses = async () => {
         const answers = await Promise.all(
           Array.from({ length: 10 }, () => node.call('/secure', { headers: { connection: 'close' } })),

@@ -1,4 +1,5 @@
 // WebSockets through a real node: which events they survive, and which close them.
+
 import { readFile } from 'node:fs/promises'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -6,6 +7,7 @@ import { expect } from 'chai'
 import { WebSocket, WebSocketServer } from 'ws'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { addRoute } from '../../support/node/routes.ts'
 import { eventually, nextEvent } from '../../support/wait.ts'
 
 describe('WebSocket through a node', () => {
@@ -25,16 +27,12 @@ describe('WebSocket through a node', () => {
     await database?.drop()
   })
 
-  /** Some tests stop the node, and some change or remove the API. */
+  /** Some tests stop the node, and some change or remove the route. */
   beforeEach(async () => {
     await node.revive()
-    await node.ask('DELETE', '/apis/ws')
+    await node.askGateway('DELETE', '/routes/ws')
     const { port } = upstream.address() as AddressInfo
-    const made = await node.ask('POST', '/apis', {
-      name: 'ws',
-      request_path: '/ws',
-      upstream_url: `http://127.0.0.1:${port}`,
-    })
+    const made = await addRoute(node, 'ws', `http://127.0.0.1:${port}`)
     expect(made.status).to.equal(201)
   })
   afterEach(() => {
@@ -69,12 +67,12 @@ describe('WebSocket through a node', () => {
 
   it('keeps a WebSocket open over changes and reloads', async () => {
     const sockets = await open()
-    await node.ask('POST', '/apis/ws/plugins', { name: 'key-auth' })
+    await node.askGateway('POST', '/routes/ws/plugins', { name: 'key-auth' })
     await expectEcho(sockets, 'after a plugin')
     await reload()
     await expectEcho(sockets, 'after a reload')
-    await node.ask('DELETE', '/apis/ws')
-    await expectEcho(sockets, 'after its API')
+    await node.askGateway('DELETE', '/routes/ws')
+    await expectEcho(sockets, 'after its route')
     for (const socket of sockets) socket.terminate()
   })
 
@@ -96,14 +94,10 @@ describe('WebSocket through a node', () => {
       expect(echoes).to.deep.equal(sockets.map((_, i) => `told ${text} ${i}`))
     }
     await expectEchoes('before')
-    await node.ask('POST', '/apis', {
-      name: 'other',
-      request_path: '/other',
-      upstream_url: 'http://127.0.0.1:1',
-    })
-    await node.ask('PATCH', '/apis/ws', { upstream_url: 'http://127.0.0.1:1' })
-    await node.ask('POST', '/apis/ws/plugins', { name: 'key-auth' })
-    await node.ask('DELETE', '/apis/other')
+    await addRoute(node, 'other', 'http://127.0.0.1:1')
+    await node.askGateway('PATCH', '/services/ws', { url: 'http://127.0.0.1:1' })
+    await node.askGateway('POST', '/routes/ws/plugins', { name: 'key-auth' })
+    await node.askGateway('DELETE', '/routes/other')
     await expectEchoes('after changes')
     await reload()
     await expectEchoes('after a reload')
