@@ -1,4 +1,5 @@
 // Tests the requests of a web page that was loaded through the gateway, in a real browser.
+
 import { createHash } from 'node:crypto'
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -9,6 +10,7 @@ import type { Row } from '../../src/base/json.ts'
 import { Browser } from '../support/programs/browser.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
+import { route, type Subject } from '../support/proxy/models.ts'
 import { eventually } from '../support/wait.ts'
 
 // The globals of the page, which functions passed to `browser.run` may use.
@@ -29,7 +31,7 @@ describe('browser as client', () => {
   /** Event streams that are open. */
   let streams: Set<ServerResponse>
   let gateway: TestGateway
-  let api: Row
+  let subject: Subject
 
   before(async function () {
     browser = await Browser.start(requireProgram(this, 'chromium'))
@@ -44,7 +46,7 @@ describe('browser as client', () => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     gateway = await new TestGateway().start()
     const { port } = server.address() as AddressInfo
-    api = gateway.addApi({ request_path: '/', upstream_url: `http://127.0.0.1:${port}` })
+    subject = route.forward(gateway, { path: '/', url: `http://127.0.0.1:${port}`, streamsBodies: true })
   })
 
   afterEach(async () => {
@@ -197,8 +199,8 @@ describe('browser as client', () => {
       })
 
       it('authenticates with an API key in the query string', async () => {
-        gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: true })
-        gateway.addKey(gateway.addConsumer('anna'), 'abc')
+        subject.addPlugin('key-auth', { key_names: ['apikey'], key_in_query: true, hide_credentials: true })
+        route.addKeyHolder(gateway, 'anna', 'abc')
         const told = await browser.run(async () => {
           const statuses = ['/', '/?apikey=no', '/?apikey=abc'].map(
             async (path) => (await fetch(path)).status,
@@ -211,7 +213,7 @@ describe('browser as client', () => {
           socket.close()
           return [...(await Promise.all(statuses)), opened]
         })
-        expect(told).deep.equal([401, 403, 200, true])
+        expect(told).deep.equal([401, 401, 200, true])
       })
 
       it('reads responses of a route from another origin, if cors allows it', async () => {

@@ -1,4 +1,5 @@
 // curl as client, on either port.
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +10,7 @@ import { certificate } from '../support/network/certificate.ts'
 import { curl } from '../support/programs/curl.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
+import { route } from '../support/proxy/models.ts'
 import { forEachParserPath } from '../support/proxy/parser-paths.ts'
 
 forEachParserPath('curl', (lane) => {
@@ -28,7 +30,7 @@ forEachParserPath('curl', (lane) => {
   beforeEach(async () => {
     upstream = await new Upstream().start()
     gateway = await new TestGateway({ lane }).start()
-    gateway.addApi({ request_path: '/', upstream_url: upstream.url })
+    route.forward(gateway, { path: '/', url: upstream.url, streamsBodies: true })
   })
   afterEach(async () => {
     await gateway.stop()
@@ -53,7 +55,7 @@ forEachParserPath('curl', (lane) => {
           response.addTrailers({ 'X-Sum': '42' })
           response.end(' text')
         }
-        const told = await ask('--dump-header', '-', url())
+        const told = await ask('--dump-header', '-', '--header', 'TE: trailers', url())
         const [hints, answer] =
           version === 'HTTP/1.1'
             ? ['HTTP/1.1 103 Early Hints', 'HTTP/1.1 200 OK']

@@ -1,4 +1,5 @@
 // dnsmasq as name server of a machine with search domains, as each Kubernetes pod has them.
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +10,7 @@ import { Upstream } from '../../src/testing/upstream.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
+import { route } from '../support/proxy/models.ts'
 import { ask } from '../support/proxy/raw-http.ts'
 
 describe('dnsmasq', () => {
@@ -55,9 +57,9 @@ describe('dnsmasq', () => {
     for (const [host, status] of [
       ['svc', 200],
       ['api.example.test', 200],
-      ['unknown.example.test', 502],
+      ['unknown.example.test', 503],
     ] as const) {
-      gateway.addApi({ request_host: `${host}.gw`, upstream_url: `http://${host}:${upstream.port}` })
+      route.forward(gateway, { host: `${host}.gw`, url: `http://${host}:${upstream.port}` })
       const reply = await ask(gateway.port, '/', { headers: ['Host', `${host}.gw`] })
       expect(reply.status, host).equal(status)
     }

@@ -1,5 +1,6 @@
 // grpcio at both ends: a server that renews its connections and limits their streams, as those behind load
 // balancers do.
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,6 +12,7 @@ import { requirePython } from '../support/programs/python.ts'
 import { runProgram } from '../support/programs/run-program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
+import { route } from '../support/proxy/models.ts'
 
 describe('grpcio as client and upstream', () => {
   let python: string
@@ -41,7 +43,7 @@ describe('grpcio as client and upstream', () => {
       String(port),
       ...options,
     ])
-    gateway.addApi({ request_path: '/', upstream_url: `grpc://127.0.0.1:${server.port}` })
+    route.forward(gateway, { path: '/', url: `grpc://127.0.0.1:${server.port}`, streamsBodies: true })
   }
   const call = async (callers: number, seconds: number, isEncrypted = true) => {
     const server = isEncrypted ? [gateway.tlsPort, join(dir, 'ca.pem')] : [gateway.port, '-']

@@ -1,5 +1,6 @@
 // h2spec, the conformance test of HTTP/2 servers, against both ports. It follows RFC 7540, which RFC 9113 has
 // replaced.
+
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +10,7 @@ import { buildGoProgram } from '../support/programs/go-program.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { runProgram } from '../support/programs/run-program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
+import { route } from '../support/proxy/models.ts'
 
 type Result = readonly [id: string, description: string, fault: string]
 
@@ -37,7 +39,7 @@ describe('h2spec', () => {
       request.resume().on('end', () => response.end('long enough for the cases about windows'))
     }
     gateway = await new TestGateway().start()
-    gateway.addApi({ request_path: '/', upstream_url: upstream.url })
+    route.forward(gateway, { path: '/', url: upstream.url, streamsBodies: true })
   })
   after(async () => {
     await gateway?.stop()

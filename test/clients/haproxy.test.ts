@@ -12,6 +12,7 @@ import { curl } from '../support/programs/curl.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
+import { route } from '../support/proxy/models.ts'
 
 describe('HAProxy in front of the gateway', () => {
   let dir: string
@@ -46,7 +47,7 @@ describe('HAProxy in front of the gateway', () => {
   it('lets the upstream see that clients use HTTPS', async () => {
     const upstream = await new Upstream().start()
     gateway = await new TestGateway({ trustedIps: ['127.0.0.1'] }).start()
-    gateway.addApi({ request_path: '/', upstream_url: upstream.url })
+    route.forward(gateway, { path: '/', url: upstream.url, streamsBodies: true })
     await start(
       (port) => `frontend tls
  bind 127.0.0.1:${port} ssl crt ${join(dir, 'pair.pem')} alpn h2,http/1.1
@@ -66,7 +67,7 @@ backend troop
   it('delivers a 401 to a client whose upload the gateway does not read', async () => {
     await start((port) => `frontend refusing\n bind 127.0.0.1:${port}\n http-request deny deny_status 401\n`)
     gateway = await new TestGateway().start()
-    gateway.addApi({ request_path: '/', upstream_url: `http://127.0.0.1:${haproxy.port}` })
+    route.forward(gateway, { path: '/', url: `http://127.0.0.1:${haproxy.port}`, streamsBodies: true })
     const body = join(dir, 'body')
     await writeFile(body, Buffer.alloc(10_000_000))
     for (let i = 0; i < 10; i++) {

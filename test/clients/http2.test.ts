@@ -1,4 +1,5 @@
 // The programs of nghttp2, and Go's net/http, as clients of HTTP/2 on either port.
+
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,6 +9,7 @@ import { buildGoProgram } from '../support/programs/go-program.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { runProgram } from '../support/programs/run-program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
+import { route } from '../support/proxy/models.ts'
 
 for (const scheme of ['http', 'https'])
   describe(`clients of HTTP/2 over ${scheme}`, () => {
@@ -18,7 +20,7 @@ for (const scheme of ['http', 'https'])
     beforeEach(async () => {
       upstream = await new Upstream().start()
       gateway = await new TestGateway().start()
-      gateway.addApi({ request_path: '/', upstream_url: upstream.url })
+      route.forward(gateway, { path: '/', url: upstream.url, streamsBodies: true })
       url = `${scheme}://127.0.0.1:${scheme === 'http' ? gateway.port : gateway.tlsPort}/`
     })
     afterEach(async () => {

@@ -1,9 +1,11 @@
 // Java's HttpClient, which speaks HTTP/2 where it can and requires a challenge in each 401 response.
+
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../support/datastore/postgres.ts'
 import { NodeProcess } from '../support/node/node-process.ts'
+import { addRoute } from '../support/node/routes.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { runProgram } from '../support/programs/run-program.ts'
 
@@ -24,17 +26,16 @@ describe("Java's HttpClient as client", () => {
       response.end(`${bytes}`)
     }
     for (const plugin of ['basic-auth', 'jwt', 'hmac-auth', 'none']) {
-      const api = { name: plugin, request_path: `/${plugin}`, upstream_url: upstream.url }
-      expect((await node.ask('POST', '/apis', api)).status).equal(201)
-      if (plugin !== 'none') await node.ask('POST', `/apis/${plugin}/plugins`, { name: plugin })
+      expect((await addRoute(node, plugin, upstream.url, { request_buffering: false })).status).equal(201)
+      if (plugin !== 'none') await node.askGateway('POST', `/routes/${plugin}/plugins`, { name: plugin })
     }
     await node.askGateway('POST', '/services', { name: 'shop', url: upstream.url })
     for (const name of ['open', 'closed']) {
       await node.askGateway('POST', '/services/shop/routes', { name, paths: [`/${name}`] })
     }
     await node.askGateway('POST', '/routes/closed/plugins', { name: 'key-auth' })
-    await node.ask('POST', '/consumers', { username: 'bob' })
-    await node.ask('POST', '/consumers/bob/basic-auth', { username: 'büro', password: 'grün:1' })
+    await node.askGateway('POST', '/consumers', { username: 'bob' })
+    await node.askGateway('POST', '/consumers/bob/basic-auth', { username: 'büro', password: 'grün:1' })
   })
   after(async () => {
     await node?.remove()
@@ -60,9 +61,11 @@ describe("Java's HttpClient as client", () => {
       `${tls}/none/upload`,
       `${tls}/open/upload`,
     ]
-    expect(await ask(...urls)).deep.equal([
+    // The page of hmac-auth has several lines, and a request id.
+    const lines = (await ask(...urls)).filter((line) => line.startsWith('HTTP_'))
+    expect(lines).deep.equal([
       `HTTP_1_1 ${refused}`,
-      `HTTP_1_1 ${refused}`,
+      'HTTP_1_1 401 {',
       'HTTP_1_1 200 0',
       'HTTP_2 200 3000000',
       'HTTP_2 200 3000000',

@@ -1,10 +1,12 @@
 // gRPC calls that pass nginx, which speaks HTTP/2 to the gateway: as its service, and as its client.
+
 import { status } from '@grpc/grpc-js'
 import { expect } from 'chai'
 import { Nginx } from '../support/programs/nginx.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
 import { GrpcClient, GrpcServer } from '../support/proxy/grpc-server.ts'
+import { route } from '../support/proxy/models.ts'
 
 describe('nginx between two gateways, over HTTP/2', () => {
   let server: GrpcServer
@@ -69,6 +71,6 @@ describe('nginx between two gateways, over HTTP/2', () => {
 
 async function startGateway(servicePort: number): Promise<TestGateway> {
   const gateway = await new TestGateway().start()
-  gateway.addApi({ request_path: '/', upstream_url: `grpc://127.0.0.1:${servicePort}` })
+  route.forward(gateway, { path: '/', url: `grpc://127.0.0.1:${servicePort}`, streamsBodies: true })
   return gateway
 }

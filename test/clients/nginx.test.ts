@@ -1,4 +1,5 @@
 // nginx on either side of the gateway: as its upstream, and as its client.
+
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import { join } from 'node:path'
@@ -7,12 +8,12 @@ import { gunzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { Agent, type Dispatcher } from 'undici'
 import { WebSocket, WebSocketServer } from 'ws'
-import type { Row } from '../../src/base/json.ts'
 import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { Nginx } from '../support/programs/nginx.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
+import { route, type Subject } from '../support/proxy/models.ts'
 import { exchange } from '../support/proxy/raw-http.ts'
 import { eventually, nextEvent } from '../support/wait.ts'
 
@@ -30,6 +31,7 @@ describe('nginx as upstream', () => {
       ({ port, files }) => `
         large_client_header_buffers 8 32k;
         gzip_types text/plain;
+        gzip_proxied any;
         add_header X-Requests $connection_requests;
         server {
           listen 127.0.0.1:${port};
@@ -61,7 +63,7 @@ describe('nginx as upstream', () => {
 
   beforeEach(async () => {
     gateway = await new TestGateway().start()
-    gateway.addPlugin(gateway.addApi({ request_path: '/', upstream_url: nginx.url }), 'recorder')
+    route.forward(gateway, { path: '/', url: nginx.url, streamsBodies: true }).addPlugin('recorder')
     client = new Agent({ maxHeaderSize: 65_536 })
   })
 
@@ -225,13 +227,13 @@ describe('nginx in front of the gateway', () => {
   let upstream: Upstream
   let nginx: Nginx
   let gateway: TestGateway
-  let api: Row
+  let subject: Subject
 
   beforeEach(async function () {
     const program = requireProgram(this, 'nginx')
     upstream = await new Upstream().start()
     gateway = await new TestGateway({ trustedIps: ['127.0.0.1'] }).start()
-    api = gateway.addApi({ request_host: 'test', upstream_url: upstream.url })
+    subject = route.forward(gateway, { host: 'test', url: upstream.url, streamsBodies: true })
     nginx = await Nginx.start(
       program,
       ({ port }) => `
@@ -283,7 +285,7 @@ describe('nginx in front of the gateway', () => {
     for (let i = 0; i < 3; i++) {
       const { status, headers, text } = await fetched('/x?a=%2F', { method: 'POST', body: words })
       expect(status).equal(200)
-      expect(headers.get('via')).equal('troop/1.2.3')
+      expect(headers.get('via')).equal(route.via)
       expect(JSON.parse(text)).include({ url: '/x?a=%2F', method: 'POST', body: words })
     }
     expect(accepted()).equal(3)
@@ -305,10 +307,10 @@ describe('nginx in front of the gateway', () => {
     const { text } = await fetched('/kept', { headers: { 'x-forwarded-for': '4.4.4.4' } })
     expect(JSON.parse(text).headers).include({
       'x-real-ip': '4.4.4.4',
-      'x-forwarded-for': '4.4.4.4, 127.0.0.1, 4.4.4.4',
+      'x-forwarded-for': '4.4.4.4, 127.0.0.1, 127.0.0.1',
     })
-    gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
-    gateway.addKey(gateway.addConsumer('anna'), 'abc')
+    subject.addPlugin('key-auth', { key_names: ['apikey'], key_in_query: true, hide_credentials: false })
+    route.addKeyHolder(gateway, 'anna', 'abc')
     expect((await fetched('/kept', { method: 'POST', body: words })).status).equal(401)
     expect((await fetched('/kept?apikey=abc', { method: 'POST', body: words })).status).equal(200)
   })
@@ -349,7 +351,7 @@ describe('nginx in front of the gateway', () => {
     server.listen(0, '127.0.0.1')
     await nextEvent(server, 'listening')
     const { port } = server.address() as { port: number }
-    gateway.catalog.put('apis', { ...api, upstream_url: `http://127.0.0.1:${port}` })
+    subject.pointTo(`http://127.0.0.1:${port}`)
     const socket = new WebSocket(`ws://127.0.0.1:${nginx.port}/socket`)
     await nextEvent(socket, 'open')
     socket.send('hello')

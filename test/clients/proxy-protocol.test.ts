@@ -1,5 +1,6 @@
 // The PROXY protocol as HAProxy, nginx and curl send it, and as nginx reads it.
 // The client has another loopback address than the load balancer.
+
 import { existsSync, writeFileSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -14,6 +15,7 @@ import { Nginx, streamModule } from '../support/programs/nginx.ts'
 import { requireProgram, skipWithout } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
 import { collect, TestGateway } from '../support/proxy/gateway.ts'
+import { route } from '../support/proxy/models.ts'
 import { until } from '../support/wait.ts'
 
 describe('the PROXY protocol', () => {
@@ -40,7 +42,7 @@ describe('the PROXY protocol', () => {
       trustedIps: ['127.0.0.1'],
       sendsProxyHeader: true,
     }).start()
-    gateway.addApi({ request_path: '/', upstream_url: upstream.url })
+    route.forward(gateway, { path: '/', url: upstream.url, streamsBodies: true })
   })
   afterEach(async () => {
     await balancer?.stop()

@@ -1,14 +1,17 @@
 // Python's standard library as client of both ports, and as upstream.
+
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { type TestDatabase, testDatabase } from '../support/datastore/postgres.ts'
 import { NodeProcess } from '../support/node/node-process.ts'
+import { addRoute } from '../support/node/routes.ts'
 import { curl } from '../support/programs/curl.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { requirePython } from '../support/programs/python.ts'
 import { runProgram } from '../support/programs/run-program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
+import { route } from '../support/proxy/models.ts'
 
 const programs = join(import.meta.dirname, 'programs')
 
@@ -21,7 +24,6 @@ describe('Python as client', () => {
     python = requirePython(this, 'urllib')
     database = await testDatabase()
     node = await NodeProcess.start(database, {
-      admin_api_ssl_listen: '127.0.0.1:0',
       admin_ssl_listen: '127.0.0.1:0',
     })
   })
@@ -34,14 +36,14 @@ describe('Python as client', () => {
     JSON.parse(await runProgram(python, join(programs, 'client.py'), ...words)) as [number, string][]
 
   it('creates consumers and keys through the Admin API, over HTTP and HTTPS', async () => {
-    for (const url of [node.admin, `https://127.0.0.1:${node.adminTlsPort}`]) {
+    for (const url of [node.gatewayAdmin, `https://127.0.0.1:${node.gatewayAdminTlsPort}`]) {
       const replies = await ask('admin', url)
       expect(replies.map(([status]) => status)).deep.equal([201, 201, 201, 201])
       const bodies = replies.map(([, body]) => JSON.parse(body))
       expect(bodies[0]).include({ username: 'käthe' })
       expect(bodies.slice(2)).have.nested.property('[0].key', 'own')
       expect(bodies[3]).include({ key: 'chunks' })
-      expect((await node.ask('DELETE', `/consumers/${encodeURIComponent('käthe')}`)).status).equal(204)
+      expect((await node.askGateway('DELETE', `/consumers/${encodeURIComponent('käthe')}`)).status).equal(204)
     }
   })
 
@@ -58,15 +60,15 @@ describe('Python as client', () => {
   })
 
   it('logs in with umlauts, in Latin-1 and UTF-8', async () => {
-    await node.ask('POST', '/apis', { name: 'basic', request_path: '/', upstream_url: 'http://127.0.0.1:9' })
-    await node.ask('POST', '/apis/basic/plugins', { name: 'basic-auth' })
-    await node.ask('POST', '/consumers', { username: 'bob' })
-    await node.ask('POST', '/consumers/bob/basic-auth', { username: 'büro', password: 'grün:1' })
+    await addRoute(node, 'basic', 'http://127.0.0.1:9', { paths: ['/'] })
+    await node.askGateway('POST', '/routes/basic/plugins', { name: 'basic-auth' })
+    await node.askGateway('POST', '/consumers', { username: 'bob' })
+    await node.askGateway('POST', '/consumers/bob/basic-auth', { username: 'büro', password: 'grün:1' })
     for (const encoding of ['latin-1', 'utf-8']) {
       const [[right] = []] = await ask('basic', node.proxy, 'büro', 'grün:1', encoding)
       const [[wrong] = []] = await ask('basic', node.proxy, 'büro', 'grun:1', encoding)
       // Nothing listens behind the API, so a request that passes the plugin gets an upstream error.
-      expect([right, wrong], encoding).deep.equal([502, 403])
+      expect([right, wrong], encoding).deep.equal([502, 401])
     }
   })
 })
@@ -83,7 +85,7 @@ describe('Python as HTTP/1.0 upstream', () => {
   after(() => upstream?.stop())
   beforeEach(async () => {
     gateway = await new TestGateway().start()
-    gateway.addApi({ request_path: '/', upstream_url: `http://127.0.0.1:${upstream.port}` })
+    route.forward(gateway, { path: '/', url: `http://127.0.0.1:${upstream.port}`, streamsBodies: true })
   })
   afterEach(() => gateway.stop())
 
