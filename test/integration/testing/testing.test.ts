@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto'
 import { connect } from 'node:tls'
 import { expect } from 'chai'
-import { commonFields, consumerField, defineEntity, definePlugin, Refusal } from '../../../src/index.ts'
+import { credentialFields, defineEntity, definePlugin, Refusal } from '../../../src/index.ts'
 import { type Bench, startBench } from '../../../src/testing/testing.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { nextEvent } from '../../support/wait.ts'
@@ -10,13 +10,12 @@ import { nextEvent } from '../../support/wait.ts'
 const badge = defineEntity({
   name: 'badges',
   fields: {
-    ...commonFields,
-    consumer_id: consumerField,
-    code: { type: 'string', required: true },
+    ...credentialFields,
+    code: { type: 'string', required: true, unique: true },
     seen: { type: 'number', default: 0 },
   },
   lookups: [{ prefix: 'badges', by: ['code'] }],
-  owner: { column: 'consumer_id', path: 'badges' },
+  owner: { column: 'consumer', path: 'badges' },
 })
 
 const doorman = definePlugin({
@@ -32,7 +31,7 @@ const doorman = definePlugin({
       const found = await catalog.one(badge, badge.lookups[0], code)
       if (!found) throw new Refusal(401, 'who are you?')
       const limits = { minute: 2 }
-      const api = request.api.id as string
+      const api = request.route?.id as string
       const { counted } = await counters.local.take({ table: 'x', api, identifier: code, limits })
       if (!counted) throw new Refusal(429, 'again?')
       request.credential = found
@@ -55,7 +54,7 @@ function validateHour(hour: number): { error: string } | undefined {
 describe('test bench for plugins', () => {
   let bench: Bench
   beforeEach(async () => {
-    bench = await startBench({ plugins: [doorman] })
+    bench = await startBench({ plugins: [doorman], routes: true })
     bench.clock.set('2026-11-26T12:00:00Z')
   })
   afterEach(() => bench.stop())
@@ -79,18 +78,15 @@ describe('test bench for plugins', () => {
 
   it('validates a configuration like the Admin API, and reports the reason', async () => {
     const error = await bench.configure('doorman', { closed_from: 25 }).catch((error) => error)
-    expect(error.message).to.equal(
-      'POST /apis/bench/plugins failed with status 400: {"config.closed_from":"a day has 24 hours"}',
-    )
+    expect(error.message)
+      .to.include('POST /routes/bench/plugins failed with status 400: ')
+      .and.include('(config.closed_from: a day has 24 hours)')
   })
 
   it("enforces unique attributes of a plugin's entities", async () => {
     await giveBadge('b1')
     const twin = await bench.admin('POST', '/consumers/bob/badges', { code: 'b1' })
-    expect({ status: twin.status, body: twin.body }).to.deep.equal({
-      status: 409,
-      body: { code: "already exists with value 'b1'" },
-    })
+    expect([twin.status, twin.body.fields]).to.deep.equal([409, { code: 'b1' }])
   })
 
   it('shows rows that a plugin or test has written, changed or removed to the next request', async () => {
@@ -102,7 +98,7 @@ describe('test bench for plugins', () => {
     await bench.admin('DELETE', '/consumers/bob')
     bench.clock.advance(60_000)
     expect((await enter('b1')).status).to.equal(401)
-    expect((await bench.admin('GET', '/status')).body.database.badges).to.equal(0)
+    expect((await bench.admin('GET', '/badges')).body.data).to.deep.equal([])
   })
 
   it('gives plugins the time that a test sets, and counts by it', async () => {
@@ -131,7 +127,7 @@ describe('test bench for plugins', () => {
     await bench.configure('rate-limiting', { minute: 6 })
     await bench.configure('rate-limiting', { minute: 7 }, bob)
     const { data } = (await bench.admin('GET', '/plugins')).body
-    expect(data.map((row: { config: { minute: number } }) => row.config.minute)).to.deep.equal([6, 7])
+    expect(data.map((row: { config: { minute: number } }) => row.config.minute)).to.have.members([6, 7])
   })
 
   it('collects log lines and the record of every request', async () => {
@@ -157,7 +153,11 @@ describe('test bench for plugins', () => {
         },
       },
     })
-    await using other = await startBench({ plugins: [careless], print: (text) => told.push(text) })
+    await using other = await startBench({
+      plugins: [careless],
+      routes: true,
+      print: (text) => told.push(text),
+    })
     await other.configure('careless')
     expect((await other.fetch('/')).status).to.equal(500)
     expect(told).to.have.length(1)
