@@ -7,6 +7,7 @@ import { Throttle } from '../../../base/throttle.ts'
 import type { NodeHost } from '../../api/node-host.ts'
 import { FailureLog } from '../failure-log.ts'
 import { SendWindow } from './send-window.ts'
+import { TurnMeter } from './turn-meter.ts'
 
 /** Queued text while a receiver is slow or unreachable: about 10,000 records. Further records are dropped. */
 const charsKeptByDefault = 16 * 1024 * 1024
@@ -25,6 +26,12 @@ const inOrderMs = 1000
 
 /** A backlog of this fraction of the queue's limits ends the order early, so that a burst is not dropped. */
 const inOrderFraction = 0.1
+
+/** A send on a new connection takes this many turns of the event loop. */
+const turnsPerSend = 3
+
+/** Each send in progress is a connection. A saturated worker that would need more must use batches. */
+const sendsMax = 2048
 
 const closeWithinMs = 5000
 
@@ -51,7 +58,7 @@ export const lowMemoryMessage = 'the node is low on memory'
 export interface RecordSender<Item = string> {
   /** Log fields that identify the receiver. */
   readonly receiver: LogFields
-  /** The most sends in progress at once. */
+  /** The most sends in progress at once. Unless it is 1, a saturated worker raises it to keep up. */
   readonly concurrency: number
   readonly recordsPerSend: number
   /** Text per send, including one separator per record. A longer record goes alone. */
@@ -133,6 +140,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
   readonly #waiting: Throttle
   readonly #unregisterBacklog: (() => void) | undefined
   readonly #window = new SendWindow()
+  readonly #turns: TurnMeter
   #queued: Item[] = []
   /** Text queued and being sent. */
   #chars = 0
@@ -160,6 +168,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
     this.#policy = policy
     this.#sender = sender
     this.#host = host
+    this.#turns = new TurnMeter(host.clock)
     this.#dropped = new FailureLog(host, droppedMessage, (dropped) => ({
       ...this.#sender.receiver,
       dropped,
@@ -198,6 +207,9 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
     this.#usedAt = this.#host.clock.monotonic()
     for (const record of records) this.#enqueue(record)
     this.#dispatch()
+    const { concurrency, recordsPerSend } = this.#sender
+    const hasBacklog = concurrency > 1 && this.waiting >= recordsPerSend
+    if (hasBacklog || this.#isSaturated) this.#turns.count(records.length)
   }
 
   /** Sends waiting and later records with `sender`, whose policy must be the same. It needs no pause. */
@@ -271,9 +283,19 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
 
   #concurrency(): number {
     const policy = this.#policy
-    if (!policy || policy.isConcurrent || this.#sender.concurrency === 1) return this.#sender.concurrency
-    if (this.#keepsOrder(policy)) this.#window.reset()
+    if (!policy || policy.isConcurrent || this.#sender.concurrency === 1) return this.#concurrencyMax
+    if (!this.#isSaturated && this.#keepsOrder(policy)) this.#window.reset()
     return this.#window.size
+  }
+
+  get #concurrencyMax(): number {
+    const { concurrency, recordsPerSend } = this.#sender
+    const needed = Math.ceil((turnsPerSend * this.#turns.records) / recordsPerSend)
+    return Math.max(concurrency, Math.min(needed, sendsMax))
+  }
+
+  get #isSaturated(): boolean {
+    return this.#concurrencyMax > this.#sender.concurrency
   }
 
   #keepsOrder(policy: QueuePolicy): boolean {
@@ -319,7 +341,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
     const [isAlone, startedAt] = [this.#sending++ === 0, clock.monotonic()]
     try {
       await this.#sender.send(records)
-      this.#window.onSuccess(clock.monotonic() - startedAt, isAlone, this.#sender.concurrency)
+      this.#window.onSuccess(clock.monotonic() - startedAt, isAlone, this.#concurrencyMax, this.#isSaturated)
       this.#onSuccess()
       this.#release(records)
     } catch (error) {

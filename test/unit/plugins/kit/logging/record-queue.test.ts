@@ -287,6 +287,17 @@ describe('RecordQueue', () => {
       expect(dropped()).deep.equal([])
     })
 
+    it('keeps up with a saturated worker that adds 500 records in each turn of its event loop', async () => {
+      start({ lanes: 32, policy: { ...policy, recordsMax: 10_000 } })
+      for (let turn = 0; turn < 60; turn++) {
+        for (let count = 0; count < 500; count++) append('a')
+        clock.advance(50)
+        await Promise.all(Array.from({ length: carrier.underWay }, () => carrier.settle()))
+      }
+      expect(queue.waiting).below(1100)
+      expect(dropped()).deep.equal([])
+    })
+
     it('lets few sends wait at a receiver that handles one at a time', async () => {
       start({ lanes: 32, policy: { ...policy, recordsMax: 10_000 } })
       append(...Array<string>(200).fill('a'))
