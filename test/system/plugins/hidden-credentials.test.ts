@@ -64,6 +64,23 @@ describe('hidden credentials', () => {
       { apikey, 'x-key': apikey },
     ],
     ['a key in Referer', { 'key-auth': {} }, { referer }, `?apikey=${apikey}`],
+    [
+      "a key in a proxy's copy of the URL",
+      { 'key-auth': {} },
+      { 'x-original-uri': `/?apikey=${apikey}` },
+      `?apikey=${apikey}`,
+    ],
+    [
+      'a key in an encoded URL',
+      { 'key-auth': {} },
+      { referer: `https://shop.test/?next=%2F%3Fapikey%3D${apikey}` },
+      `?apikey=${apikey}`,
+    ],
+    [
+      "an unused password beside a proxy's login",
+      { 'key-auth': { anonymous }, 'basic-auth': { anonymous } },
+      { apikey, authorization: basic, 'proxy-authorization': 'Negotiate abc' },
+    ],
     ['a key beside a session', { 'key-auth': { anonymous }, session: {} }, { apikey, referer }],
     [
       'a key in Authorization beside a session',

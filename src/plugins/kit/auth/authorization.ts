@@ -47,6 +47,11 @@ export function findCredential(
   })
 }
 
+/** Hides the credentials of a caller whom another plugin has identified. */
+export function hideCredentials(request: PluginRequest, isHidden: Hiding): void {
+  for (const at of names.keys()) void findCredential(request, isHidden, () => false, at)
+}
+
 /** Withholds the values of one scheme, so that basic-auth may accept a password that a directory rejects. */
 export function withholdScheme(request: PluginRequest, scheme: string): void {
   const hasScheme = (value: string) => value.trim().split(/\s/, 1)[0]?.toLowerCase() === scheme.toLowerCase()

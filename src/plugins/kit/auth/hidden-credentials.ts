@@ -15,6 +15,8 @@ interface HiddenCredential {
   readonly name: string
 }
 
+const urlHeaders = ['Referer', 'X-Original-URI', 'X-Original-URL', 'X-Forwarded-Uri', 'X-Envoy-Original-Path']
+
 export function noteHidden(
   request: PluginRequest,
   location: HiddenCredential['location'],
@@ -39,11 +41,17 @@ export function callerHeaderOf(request: PluginRequest, name: string): string | u
   return isHiddenCredential(request, 'header', spelling) ? headers.get(spelling) : undefined
 }
 
-/** Also removes it from `Referer`, in which a browser repeats the URL of its page. */
+/** Also removes it from the headers in which a browser or a proxy in front repeats a URL. */
 export function removeParameter(request: PluginRequest, name: string): void {
   request.query = withoutParameter(request.query, name)
-  const referer = request.headers.get('referer')
-  if (referer?.includes(`${name}=`)) request.headers.set('Referer', urlWithout(referer, [name]))
+  for (const header of urlHeaders) {
+    const url = request.headers.get(header)
+    if (!url?.includes(name)) continue
+    const rest = urlWithout(url, [name])
+    // A parameter such as `next` can hold another URL, in encoded form.
+    if (rest.toLowerCase().includes(`${name.toLowerCase()}%3d`)) request.headers.remove(header)
+    else if (rest !== url) request.headers.set(header, rest)
+  }
 }
 
 /** Returns the client's URL, or its end, for a server that must not get the hidden credentials. */

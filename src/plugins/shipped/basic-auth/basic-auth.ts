@@ -7,7 +7,7 @@ import { hashDigest } from '../../../model/tables/password-hash.ts'
 import { andThen } from '../../api/plugin.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../kit/auth/authenticator.ts'
-import { findCredential } from '../../kit/auth/authorization.ts'
+import { findCredential, hideCredentials } from '../../kit/auth/authorization.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { basicauthCredentials } from './basicauth-credentials.ts'
 import { findLogin } from './login.ts'
@@ -63,7 +63,7 @@ export const basicAuth = defineShippedPlugin({
           )
           return andThen(found, (credential) => credential ?? unauthorized)
         }
-        const hide = () => findCredential(request, isHidden, () => false)
+        const hide = () => hideCredentials(request, isHidden)
         return authenticator.authenticate(request, config, tools, find, hide)
       },
       stop: () => passwords.stop(),

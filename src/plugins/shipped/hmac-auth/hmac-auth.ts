@@ -6,7 +6,7 @@ import { tableOf } from '../../../model/stored.ts'
 import { andThen } from '../../api/plugin.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../kit/auth/authenticator.ts'
-import { findCredential } from '../../kit/auth/authorization.ts'
+import { hideCredentials } from '../../kit/auth/authorization.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { checkBody } from './body-digest.ts'
 import { hmacauthCredentials } from './hmacauth-credentials.ts'
@@ -79,7 +79,7 @@ export const hmacAuth = defineShippedPlugin({
       access(request, config, tools) {
         const rules = rulesOf(config)
         const find = () => andThen(signatures.find(request, rules, tools), (found) => found ?? unauthorized)
-        const hide = () => findCredential(request, rules.isHidden, () => false)
+        const hide = () => hideCredentials(request, rules.isHidden)
         return authenticator.authenticate(request, config, tools, find, hide)
       },
     }
