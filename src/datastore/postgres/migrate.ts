@@ -158,7 +158,11 @@ export async function migrateUp(
       const otherOwner = await findOtherOwner(trx)
       await requireSchema(trx, otherOwner)
       report.migrating?.(first.module.name)
-      const migrate = () => refuseOlderNodes(trx, first).then(() => runModule(trx, first))
+      const migrate = async () => {
+        // Only a new database has pending core migrations, and it has no nodes yet.
+        if (first.module.name !== coreModule.name) await refuseOlderNodes(trx)
+        await runModule(trx, first)
+      }
       await whenUnlocked(trx, wait, migrate).catch((error) => {
         throw otherOwner && isDenied(error) ? ownerNeeded(otherOwner, error.cause) : error
       })
@@ -228,10 +232,12 @@ export function requireVersion(records: readonly string[]): void {
   }
 }
 
-async function refuseOlderNodes(db: AnyDatabase, { module }: Comparison): Promise<void> {
-  // Only a new database has pending core migrations, and it has no nodes yet.
-  if (module.name === coreModule.name) return
-  const older = await readOlderNodes(db, oldestVersion)
+/**
+ * @param stopping  the name of a node that is about to leave
+ * @throws {OlderNodesRegistered}
+ */
+export async function refuseOlderNodes(db: AnyDatabase, stopping?: string): Promise<void> {
+  const older = (await readOlderNodes(db, oldestVersion)).filter(({ name }) => name !== stopping)
   if (older.length > 0) throw new OlderNodesRegistered(oldestVersion, older)
 }
 

@@ -15,7 +15,12 @@ import { readReceipt } from '../../catalog/local-copy/receipt-file.ts'
 import { Database } from '../../datastore/postgres/database.ts'
 import { asWriteOutage, type GateUser } from '../../datastore/postgres/gate.ts'
 import { inspect } from '../../datastore/postgres/inspection.ts'
-import { neededMigrations, ownModules, requirePostgres15 } from '../../datastore/postgres/migrate.ts'
+import {
+  neededMigrations,
+  ownModules,
+  refuseOlderNodes,
+  requirePostgres15,
+} from '../../datastore/postgres/migrate.ts'
 import { requireKey } from '../../datastore/postgres/sealing.ts'
 import { RemoteCalls } from '../../hybrid/remote-calls.ts'
 import { requireRemoteSchema } from '../../hybrid/remote-datastore.ts'
@@ -70,11 +75,10 @@ export async function requireRestartable(
     onKeyMissing: async () => undefined,
   }
   const resources = new CleanupStack()
-  const check = await (config.role === 'data_plane' ? tryControlPlane : tryPostgres)(
-    config,
-    gateUser,
-    resources,
-  )
+  const check =
+    config.role === 'data_plane'
+      ? await tryControlPlane(config, gateUser, resources)
+      : await tryPostgres(config, gateUser, resources, receipt?.registration.name)
   try {
     await check.run()
   } catch (thrown) {
@@ -93,13 +97,14 @@ async function tryPostgres(
   config: Config,
   gateUser: GateUser,
   resources: CleanupStack,
+  ownName: string | undefined,
 ): Promise<DatastoreCheck> {
   const { options, description } = await openPostgres(config, services, resources)
   const database = resources.use('database', new Database({ ...options, poolSize: 1 }, services))
   database.gate.attach(gateUser)
   return {
     description,
-    run: () => requireChosenDatabase(config, database).then(() => requireUsable(database)),
+    run: () => requireChosenDatabase(config, database).then(() => requireUsable(database, ownName)),
   }
 }
 
@@ -119,12 +124,13 @@ async function tryControlPlane(
 
 /**
  * Runs the database checks of startup, without the migrations.
- * @throws {DatastoreAway} {PostgresTooOld}
+ * @throws {DatastoreAway} {PostgresTooOld} {OlderNodesRegistered}
  */
-async function requireUsable(database: Database): Promise<void> {
+async function requireUsable(database: Database, ownName: string | undefined): Promise<void> {
   await requirePostgres15(database.ungated)
   const inspection = await inspect(database.ungated, neededMigrations(ownModules))
   await database.gate.requireMigratable(inspection)
+  if (inspection.flaw?.kind === 'outdated') await refuseOlderNodes(database.ungated, ownName)
   if (inspection.flaw) return
   await database.requireWritable()
 }

@@ -1,5 +1,7 @@
 // Nodes and commands on a database in which a node of 0.9.0 is still registered.
 import { expect } from 'chai'
+import { requireRestartable } from '../../../src/node/host/restart-check.ts'
+import { loadConfig } from '../../../src/settings/config.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import { dumpKey, restoreDump } from '../../support/compatibility/released-dump.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -33,6 +35,12 @@ describe('a registered node that is too old', () => {
     expect(await migrate('--yes'))
       .to.match(/^1 /)
       .and.match(reason)
+  })
+
+  it('prevents the restart of another node, which could not start again', async () => {
+    const loaded = await loadConfig({ path: node.configPath })
+    const restarting = requireRestartable(loaded, undefined, async () => false)
+    expect(await restarting.catch(String)).to.include('nodes older than 0.10.0 are registered')
   })
 
   it('is removed by troop migrations up once it is silent, but only after a confirmation', async () => {
