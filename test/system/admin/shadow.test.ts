@@ -120,7 +120,7 @@ describe('a shadow run', () => {
     ] as const) {
       const { code, stdout } = await withTraffic(troop(hub, [mistakes.pattern], flag))
       expect(stdout).to.match(
-        /Shadowed on 2 of 3 nodes.*\n! +\d+ % go from route orders to items .*, without key-auth: GET \/orders\/7\/items\n/,
+        /Shadowed on 2 of 2 nodes.*\n! +\d+ % go from route orders to items .*, without key-auth: GET \/orders\/7\/items\n/,
       )
       expect(code).to.equal(expected)
     }

@@ -265,7 +265,7 @@ describe('restarts without Postgres', () => {
 
     await end(downgraded, 'SIGKILL')
     downgraded.how = {}
-    const { started } = await launchWaiting(downgraded, /version/)
+    const { started } = await launchWaiting(downgraded, /cannot start from its local copy/)
     await bringPostgresBack([resumed])
     await started
     expect(await statusOf(downgraded, 'key-4')).to.equal(403)
