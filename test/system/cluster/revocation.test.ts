@@ -250,7 +250,7 @@ describe('revoking access @slow', () => {
       )
       for (const token of ['#', 'team', 'Erin', secretOf('carl'), secretOf('Berg')])
         expect(await statusesFor(token), token).to.deep.equal([401, 401])
-      expect(await statusesFor(`gus@example.com:${secretOf('gus')}`)).to.deep.equal([200, 200])
+      expect(await statusesFor(secretOf('gus'))).to.deep.equal([200, 200])
       await two.askGateway('POST', '/consumers', { username: 'by-gus' }, as('gus'))
       expect((await line.run(['history', '-n', '1', '-c', two.configPath])).stdout).to.include(
         'gus@example.com',
