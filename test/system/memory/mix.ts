@@ -4,7 +4,7 @@ import { devNull } from 'node:os'
 import { join } from 'node:path'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { lambdaAt } from '../../support/plugins/aws-environment.ts'
-import { signedByDate } from '../../support/plugins/signing.ts'
+import { signatureOf, signingHeader } from '../../support/plugins/signing.ts'
 import { validatorConfigs } from '../../support/plugins/validator-configs.ts'
 import { bodyOf, grpcMessageOf, type Order } from './payload.ts'
 import type { Transfer } from './transfer.ts'
@@ -220,7 +220,9 @@ function logs({ port, udpPort, deadPorts }: Mocks): MixedRoute[] {
 }
 
 function signedWithDigest(body: readonly Buffer[]): Record<string, string> {
-  return { ...signedByDate(caller, caller), digest: `SHA-256=${digestOf(createHash('sha256'), body)}` }
+  const [date, digest] = [new Date().toUTCString(), `SHA-256=${digestOf(createHash('sha256'), body)}`]
+  const signature = signatureOf(`date: ${date}\ndigest: ${digest}`, caller)
+  return { date, digest, authorization: signingHeader(caller, 'date digest', signature) }
 }
 
 function signedWebhook(body: readonly Buffer[]): Record<string, string> {
