@@ -1,12 +1,11 @@
 // Builds the migration for rows that need all nodes upgraded. The first such row is refused while an older
 // node is registered, and adds the record of 0002_required_versions.ts, which goes with the last such row.
-// This happens at the commit, under the log's lock, so the nodes that are registered then are those that
-// would have to serve the row. Existing rows add no record, because the nodes that stored them must be able
-// to restart.
+// A deferred trigger does both under the log's advisory lock, so it sees exactly the nodes that would have to
+// serve the row. Existing rows add no record, because the nodes that stored them must be able to restart.
 //
-// Each requirement has a function and a view, but those of one table share three triggers: Postgres copies
-// the conditions of all triggers of a table for each statement, which slows down cascading deletions.
-// Released migrations run this code, so it must keep creating the same objects.
+// Each `Requirement` has an SQL function and a view, but a table has only three triggers for all of them:
+// Postgres copies the trigger conditions for each statement, which slows down cascading deletions. Released
+// migrations run this code, so it must keep creating the same objects.
 import { hash } from 'node:crypto'
 import { type Kysely, sql } from 'kysely'
 import { copyGrants } from './grants.ts'

@@ -14,7 +14,8 @@ const maxItemKeys = 16
 /**
  * The path of a row is a subject. The entire POST request is a subject too if the row has a unique key that
  * is not itself a subject: unique constraints are deferrable, so concurrent inserts of one value could
- * otherwise deadlock. Other equal POSTs, such as those that generate keys, can share a commit.
+ * otherwise deadlock. Other identical POST requests, such as those for generated API keys, can share a
+ * Postgres transaction.
  *
  * @param itemField  the field of a POST's body whose values complete the paths of the new rows
  */

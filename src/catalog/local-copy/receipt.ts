@@ -29,7 +29,7 @@ export const receiptSchema = z.object({
   copyId: z.string(),
   /** The node has acknowledged nothing after this. */
   stamp: z.object({ position: z.int(), digest: z.string() }),
-  /** See `HistoryTime`. A receipt stored by 0.8.0 or older has none. */
+  /** The receipt's `HistoryTime`, which is absent if it was stored by 0.8.0 or older. */
   seenAt: z.number().exactOptional(),
   /** True if the copy has no rows, so that the node loses nothing by joining another cluster. */
   isEmpty: z.boolean().exactOptional(),

@@ -120,9 +120,8 @@ function errorOf(result: CompileResult): RecordFaults | undefined {
 }
 
 function shapeOf(type: PluginType): Shape {
-  const common: Fields = pluginFields
-  const fields = { ...common }
-  for (const [name, field] of Object.entries(type.fields)) fields[name] = { ...common[name], ...field }
+  const fields: Record<string, Fields[string]> = { ...pluginFields }
+  for (const [name, field] of Object.entries(type.fields)) fields[name] = { ...fields[name], ...field }
   // A plugin that runs before the consumer is known cannot depend on its groups either.
   if (fields.consumer_group && fields.consumer?.eq === null)
     fields.consumer_group = { ...fields.consumer_group, eq: null }

@@ -265,7 +265,8 @@ describe('restarts without Postgres', () => {
 
     await end(downgraded, 'SIGKILL')
     downgraded.how = {}
-    const { started } = await launchWaiting(downgraded, /cannot start from its local copy/)
+    const reason = /the last run did not leave a complete copy|the version of Troop has changed/
+    const { started } = await launchWaiting(downgraded, reason)
     await bringPostgresBack([resumed])
     await started
     expect(await statusOf(downgraded, 'key-4')).to.equal(403)

@@ -47,7 +47,7 @@ export function findCredential(
   })
 }
 
-/** Hides the credentials of a caller whom another plugin has identified. */
+/** Applies `hide_credentials` to both authorization headers, once another plugin has authenticated. */
 export function hideCredentials(request: PluginRequest, isHidden: Hiding): void {
   for (const at of names.keys()) void findCredential(request, isHidden, () => false, at)
 }

@@ -74,9 +74,9 @@ function patternOf(entry: string): (origin: string) => boolean {
 }
 
 /**
- * `*.` stands for any number of labels. That includes none: read as a regular expression, as Kong does
- * (kong/plugins/cors/handler.lua), `https://*.example.com` matches `https://example.com`, and pages there
- * rely on it.
+ * The wildcard `*.` in a CORS origin matches any number of DNS labels, even none. Kong reads the entry as a
+ * regular expression (kong/plugins/cors/handler.lua), so `https://*.example.com` matches
+ * `https://example.com`, and pages there rely on that.
  */
 function regexOfWildcard(entry: string): string {
   return withoutDefaultPort(entry.toLowerCase())
